@@ -49,8 +49,7 @@ pub fn run(options: &Options<'_>) -> Result<()> {
     };
     let name = &manifest.name;
     if typed != name.as_str() {
-        return Err(anyhow!("nothing was changed; if you mean cluster '{name}', add '--name {name}'"))
-            .context(Exit::Refused);
+        crate::bail_as!(Refused, "nothing was changed; if you mean cluster '{name}', add '--name {name}'");
     }
     let suffix = format!("removed-{}", now().strftime("%Y%m%dT%H%M%SZ"));
     let mut masters = hosts.iter().filter(|(_, removal)| *removal == Removal::Cluster);

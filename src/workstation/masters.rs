@@ -99,8 +99,7 @@ pub fn discover(login: &Login, addresses: &[IpAddr], vips: &[IpAddr], masters: &
     let site = describe(&hosts, vips, masters).map_err(|why| anyhow!(why)).context(Exit::Refused)?;
     for (vip, first) in vips.iter().filter_map(|vip| Some((vip, addresses.first().filter(|_| masters.is_empty())?))) {
         if to(*first).sees_neighbour(*vip)? {
-            return Err(anyhow!("another host on the link answers at {vip}; give --vip a free address"))
-                .context(Exit::Refused);
+            crate::bail_as!(Refused, "another host on the link answers at {vip}; give --vip a free address");
         }
     }
     site.warnings.iter().for_each(|warning| warnln!("warning: {warning}"));

@@ -10,7 +10,7 @@ use crate::remote::plan::poweroff::{self as plan, Action, Answers, Group, Treatm
 use crate::remote::poll::{Poll, poll};
 use crate::remote::ssh::{Connection, Kind, Login, in_parallel};
 use crate::remote::{self, HURRIED_LOGIN};
-use anyhow::{Context, Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::{sayln, warnln};
 use quorate_model::kubernetes::{Node, Request, Step};
@@ -119,8 +119,7 @@ pub fn run(path: &Path, login: &Login, args: Options) -> Result<Exit> {
     }
     if failures.0 > 0 {
         let verb = if args.dry_run { "would" } else { "could" };
-        return Err(anyhow!("not every host {verb} be shut down in order; check those named above"))
-            .context(Exit::Failed);
+        crate::bail_as!(Failed, "not every host {verb} be shut down in order; check those named above");
     }
     Ok(Exit::Fine)
 }

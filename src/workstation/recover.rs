@@ -176,17 +176,12 @@ fn edit(draft: &mut Draft, cluster: &Cluster, choice: &Choice, backup: Option<&D
     }
     draft.set(write(&draft.text, cluster, choice, now()).with_context(by_hand)?)?;
     choice.warning.iter().for_each(|warning| warnln!("warning: {warning}"));
-    match choice.source {
-        Source::Member => {
-            sayln!("\n'{file}' now recovers etcd from {from}, and loses any write that {from} had not committed:");
-        }
-        Source::Snapshot(_) => {
-            sayln!("\n'{file}' now recovers etcd from a snapshot on {from}, and loses all later writes:")
-        }
-        Source::Backup { age, .. } => {
-            sayln!("\n'{file}' now recovers etcd from the backup ({age}), and loses all later writes:")
-        }
-    }
+    let source = match choice.source {
+        Source::Member => format!("{from}, and loses any write that {from} had not committed"),
+        Source::Snapshot(_) => format!("a snapshot on {from}, and loses all later writes"),
+        Source::Backup { age, .. } => format!("the backup ({age}), and loses all later writes"),
+    };
+    sayln!("\n'{file}' now recovers etcd from {source}:");
     draft.print_edits();
     Ok(())
 }

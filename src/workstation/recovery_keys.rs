@@ -3,7 +3,7 @@
 //! It may use the folders `files` and `remote`.
 
 use crate::files::gitignore;
-use crate::remote::cluster::Cluster;
+use crate::remote::cluster::{Cluster, Host};
 use crate::remote::ssh::Connection;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
@@ -21,13 +21,9 @@ pub fn remind(manifest: &Path, cluster: &Cluster) {
     let files = fs::read_dir(manifest.with_file_name(FOLDER)).into_iter().flatten().flatten();
     let keys = files.filter_map(|file| fs::read(file.path()).ok());
     let stored: Vec<_> = keys.map(|key| quorate_base::ident::Digest::of(key.trim_ascii())).collect();
-    for host in
-        cluster.hosts.iter().filter(|host| host.recovery_key().flatten().is_some_and(|it| !stored.contains(&it)))
-    {
-        warnln!(
-            "warning: '{FOLDER}' lacks the key of {}'s disk; 'quorate apply --key KEY' copies it",
-            host.master.name
-        );
+    let is_missing = |host: &&Host| host.recovery_key().flatten().is_some_and(|it| !stored.contains(&it));
+    for name in cluster.hosts.iter().filter(is_missing).map(|host| &host.master.name) {
+        warnln!("warning: '{FOLDER}' lacks the key of {name}'s disk; 'quorate apply --key KEY' copies it");
     }
 }
 

@@ -71,23 +71,18 @@ fn user_data(files: &[(&str, String)]) -> String {
 }
 
 /// Returns an ISO 9660 image, which serves as virtual CD and, written with dd, as USB stick.
+#[expect(clippy::disallowed_methods, reason = "the standard tool writes the file system")]
 fn iso(files: &[(&str, String)]) -> Result<Vec<u8>> {
     let staged = tempfile::tempdir().context("cannot create a temporary directory")?;
     for (name, text) in files {
         durable::replace(&staged.path().join(name), text.as_bytes(), 0o600, None)?;
     }
-    write_iso(staged.path())
-}
-
-#[expect(clippy::disallowed_methods, reason = "the standard tool writes the file system")]
-fn write_iso(directory: &Path) -> Result<Vec<u8>> {
     for tool in ["xorrisofs", "genisoimage", "mkisofs"] {
-        let written =
-            match Command::new(tool).args(["-quiet", "-J", "-R", "-V", "QUORATE", "."]).current_dir(directory).output()
-            {
-                Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                written => written.with_context(|| format!("cannot run {tool}"))?,
-            };
+        let words = ["-quiet", "-J", "-R", "-V", "QUORATE", "."];
+        let written = match Command::new(tool).args(words).current_dir(staged.path()).output() {
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            written => written.with_context(|| format!("cannot run {tool}"))?,
+        };
         ensure!(written.status.success(), "{tool} failed: {}", sanitize::bytes(&written.stderr));
         return Ok(written.stdout);
     }

@@ -89,11 +89,8 @@ impl Change {
         let edited = with_key(&draft.text, key, name, true).and_then(|it| parse("", it.as_bytes()).ok()?.manifest.host);
         let Some(host) = edited.filter(|_| is_root) else { return false };
         let found = cluster.hostnames();
-        cluster
-            .hosts
-            .iter()
-            .map(|it| &it.master.name)
-            .all(|it| found.get(it).is_some_and(|has| host.names.get(it) == Some(has)))
+        let mut names = cluster.hosts.iter().map(|it| &it.master.name);
+        names.all(|it| found.get(it).is_some_and(|has| host.names.get(it) == Some(has)))
     }
 }
 
@@ -124,11 +121,8 @@ fn find<'a>(who: &str, roots: &'a [Root]) -> Result<&'a keyring::Signer> {
         match found.first() {
             Some(first) if found.iter().all(|it| it.fingerprint() == first.fingerprint()) => return Ok(first),
             Some(_) => {
-                let why = anyhow!(
-                    "several keys have that name; give one's fingerprint: {}",
-                    joined(found.into_iter().map(named), ", ")
-                );
-                return Err(why).context(Exit::Usage);
+                let keys = joined(found.into_iter().map(named), ", ");
+                crate::bail_as!(Usage, "several keys have that name; give one's fingerprint: {keys}");
             }
             None => {}
         }
@@ -157,8 +151,7 @@ fn sign_next(
         Ok(root) => return Ok(TrustFile::of(root, &text, &signature)),
         Err(_) if threshold > 1 => {}
         Err(RotationError::New(_)) => {
-            let why = anyhow!("a key cannot remove itself; run this with the key of a signer who stays");
-            return Err(why).context(Exit::NotTrusted);
+            crate::bail_as!(NotTrusted, "a key cannot remove itself; run this with the key of a signer who stays");
         }
         Err(error) => return Err(error).context("the masters would refuse the change").context(Exit::NotTrusted),
     }
@@ -166,8 +159,7 @@ fn sign_next(
     let (file, earlier) = (word(&sanitize::path(&path)), path.exists().then(|| input::read(&path)).transpose()?);
     if earlier.as_deref() != Some(text.as_bytes()) {
         if earlier.is_some_and(|it| !rotation::parse("", &it).is_ok_and(|it| it.version <= current.version)) {
-            return Err(anyhow!("{file} holds another change that is not in force; move it away"))
-                .context(Exit::Refused);
+            crate::bail_as!(Refused, "{file} holds another change that is not in force; move it away");
         }
         durable::replace(&signature_path(&path), signature.as_bytes(), 0o644, None)?;
         durable::replace(&path, text.as_bytes(), 0o644, None)?;

@@ -59,7 +59,7 @@ pub(super) fn issue(issuer: &Issuer, manifest: &Manifest, master: &Master, force
                 manifest,
                 master,
                 authority,
-                serving_ca: serving.as_ref().map(|it| it.authority.certificate()),
+                serving_ca: serving.as_ref().map(|it| it.certificate()),
                 node: &issuer.node(manifest, master),
                 lifetime: *lifetime,
                 has_revoked_client: ca_directory.current(&master.name)?.iter().any(is_revoked),
@@ -84,7 +84,7 @@ pub(super) fn issue(issuer: &Issuer, manifest: &Manifest, master: &Master, force
         if !why.is_empty() {
             let bundle = if manifest.api_of(master).is_some() { bundle.with_client(&client) } else { bundle };
             let bundle = match serving.as_ref().zip(profile::serving(manifest, master, now())) {
-                Some((serving, wanted)) => bundle.with_server(&serving.authority.issue(&wanted)?),
+                Some((serving, wanted)) => bundle.with_server(&serving.issue(&wanted)?),
                 None => bundle,
             };
             ca_directory.keep_bundle(&master.name, &bundle)?;

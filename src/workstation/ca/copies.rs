@@ -1,6 +1,6 @@
 //! The copies of masters' private keys outside the masters: in seeds, and in the CA directory.
 
-use super::directory::{CaDirectory, CaDirectoryError};
+use super::directory::{CaDirectory, Result};
 use crate::remote::cluster::Cluster;
 use base64ct::{Base64, Encoding as _};
 use quorate_base::durable;
@@ -9,8 +9,6 @@ use quorate_model::manifest::Manifest;
 use quorate_model::pki::history::History;
 use quorate_model::pki::ledger::Issued;
 use std::path::{Path, PathBuf};
-
-type Result<T = ()> = std::result::Result<T, CaDirectoryError>;
 
 const PRIVATE: &str = "PRIVATE KEY";
 /// A seed holds a manifest and some small files.
@@ -36,9 +34,7 @@ impl CaDirectory {
             return Ok(());
         }
         self.record(master, bundle)?;
-        certificates(bundle, master)
-            .iter()
-            .try_for_each(|it| Ok(durable::replace(&self.seeded_mark(it), &[], 0o644, None)?))
+        self.mark_all(&certificates(bundle, master), "seeded")
     }
 
     /// Returns those of the `issued` certificates whose keys are in a seed: by that record, or by a file in `seeds`.
@@ -47,12 +43,8 @@ impl CaDirectory {
         let with_keys = files
             .flat_map(|(name, texts)| texts.into_iter().filter(|it| it.contains(PRIVATE)).map(move |it| (name, it)));
         let found: Vec<_> = with_keys.flat_map(|(name, text)| certificates(&text, name)).collect();
-        let is_seeded = |it: &&Issued| self.seeded_mark(it).exists() || found.iter().any(|found| found.key == it.key);
+        let is_seeded = |it: &&Issued| self.mark(it, "seeded").exists() || found.iter().any(|one| one.key == it.key);
         issued.iter().filter(is_seeded).cloned().collect()
-    }
-
-    fn seeded_mark(&self, issued: &Issued) -> PathBuf {
-        self.place.join("issued").join(issued.master.as_str()).join(format!("{}.seeded", issued.serial))
     }
 
     /// Deletes the private keys of the masters that have theirs, and returns those masters. The certificates stay on

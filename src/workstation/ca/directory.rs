@@ -31,6 +31,8 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 use zeroize::Zeroizing;
 
+pub(super) type Result<T = (), E = CaDirectoryError> = std::result::Result<T, E>;
+
 /// The reason why the directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CaDirectoryError {
@@ -145,13 +147,13 @@ impl CaDirectory {
         &self.place
     }
 
-    pub(super) fn authority_text(&self, signs: CaKind) -> Result<Option<String>, CaDirectoryError> {
+    pub(super) fn authority_text(&self, signs: CaKind) -> Result<Option<String>> {
         let known = || (self.key(signs).exists() && !self.known.is_empty()).then(|| self.known.clone());
         Ok(self.read(&self.certificate(signs))?.map(|text| text.to_string()).or_else(known))
     }
 
     /// Writes the missing certificates of the CAs whose keys it can open.
-    pub fn restore_certificates(&self) -> Result<(), CaDirectoryError> {
+    pub fn restore_certificates(&self) -> Result {
         for signs in [CaKind::Cluster, CaKind::ApiServers].into_iter().filter(|it| !self.certificate(*it).exists()) {
             if let Ok(authority) = self.authority(signs) {
                 durable::replace(&self.certificate(signs), authority.certificate().as_bytes(), 0o644, None)?;
@@ -170,7 +172,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When it is there and cannot be read.
-    pub fn is_locked(&self) -> Result<bool, CaDirectoryError> {
+    pub fn is_locked(&self) -> Result<bool> {
         Ok(self.read(&self.key(CaKind::Cluster))?.is_some_and(|key| locked::is_locked(&key)))
     }
 
@@ -184,12 +186,12 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When a file is there and cannot be read.
-    pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>, CaDirectoryError> {
+    pub fn fingerprint(&self, pinned: Option<Digest>) -> Result<Option<Digest>> {
         self.fingerprint_of(CaKind::Cluster, pinned)
     }
 
     /// Does the same for either CA.
-    pub fn fingerprint_of(&self, signs: CaKind, pinned: Option<Digest>) -> Result<Option<Digest>, CaDirectoryError> {
+    pub fn fingerprint_of(&self, signs: CaKind, pinned: Option<Digest>) -> Result<Option<Digest>> {
         let text = self.authority_text(signs)?.filter(|_| self.key(signs).exists()).unwrap_or_default();
         let blocks = pem::parse_many(text.as_bytes()).unwrap_or_default();
         let chain: Vec<_> = blocks.iter().map(|block| Digest::of(block.contents())).collect();
@@ -200,7 +202,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn archive_authority(&self, ca: Digest) -> Result<PathBuf, CaDirectoryError> {
+    pub fn archive_authority(&self, ca: Digest) -> Result<PathBuf> {
         let folder = self.place.join(format!("replaced-{}", ca.short()));
         durable::directory(&folder, 0o700)?;
         for file in [self.key(CaKind::Cluster), self.ca()].into_iter().filter(|file| file.exists()) {
@@ -236,12 +238,10 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When there is one already, or the directory cannot be written.
-    pub fn keep_authority(&self, signs: CaKind, authority: &Authority) -> Result<(), CaDirectoryError> {
+    pub fn keep_authority(&self, signs: CaKind, authority: &Authority) -> Result {
         let (key, certificate) = (self.key(signs), self.certificate(signs));
-        for path in [&key, &certificate] {
-            if fs::symlink_metadata(path).is_ok() {
-                return Err(CaDirectoryError::Exists(path.clone()));
-            }
+        if let Some(path) = [&key, &certificate].into_iter().find(|path| fs::symlink_metadata(path).is_ok()) {
+            return Err(CaDirectoryError::Exists(path.clone()));
         }
         durable::directory(&self.place, 0o700)?;
         self.hide_from_git()?;
@@ -262,37 +262,29 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When there is none or it cannot be used.
-    pub fn authority(&self, signs: CaKind) -> Result<Authority, CaDirectoryError> {
-        let (certificate, key) = (self.authority_text(signs)?, self.read(&self.key(signs))?);
-        let half = match (&certificate, &key) {
-            (Some(_), None) => Some((self.key(signs), self.certificate(signs))),
-            (None, Some(_)) => Some((self.certificate(signs), self.key(signs))),
-            _ => None,
-        };
-        let (Some(certificate), Some(key)) = (certificate, key) else {
-            return Err(match (signs, half) {
-                (CaKind::Cluster, Some((missing, there))) => CaDirectoryError::HalfAuthority(missing, there),
-                (CaKind::Cluster, None) => CaDirectoryError::NoAuthority(self.place.clone()),
-                (CaKind::ApiServers, _) => {
-                    CaDirectoryError::NoServingAuthority(self.certificate(signs), self.key(signs))
-                }
-            });
+    pub fn authority(&self, signs: CaKind) -> Result<Authority> {
+        let (place, key_file) = (self.certificate(signs), self.key(signs));
+        let (certificate, key) = match (self.authority_text(signs)?, self.read(&key_file)?) {
+            (Some(certificate), Some(key)) => (certificate, key),
+            _ if signs == CaKind::ApiServers => return Err(CaDirectoryError::NoServingAuthority(place, key_file)),
+            (Some(_), None) => return Err(CaDirectoryError::HalfAuthority(key_file, place)),
+            (None, Some(_)) => return Err(CaDirectoryError::HalfAuthority(place, key_file)),
+            (None, None) => return Err(CaDirectoryError::NoAuthority(self.place.clone())),
         };
         let key = if locked::is_locked(&key) {
             let passphrase = self.passphrase.as_ref().map_or("", |passphrase| passphrase.as_str());
-            locked::unlock(&key, passphrase).map_err(|error| CaDirectoryError::Locked(self.key(signs), error))?
+            locked::unlock(&key, passphrase).map_err(|error| CaDirectoryError::Locked(key_file, error))?
         } else {
             key
         };
-        Authority::load(&certificate, &key)
-            .map_err(|source| CaDirectoryError::Authority { place: self.certificate(signs), source })
+        Authority::load(&certificate, &key).map_err(|source| CaDirectoryError::Authority { place, source })
     }
 
     /// Returns the bundle that was issued to `master`, when there is one; what cannot be read as one counts as a fault.
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn issued(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, CaDirectoryError> {
+    pub fn issued(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>> {
         Ok(self.read(&self.bundle(master))?.map(|text| Bundle::read(text.as_bytes())))
     }
 
@@ -300,12 +292,16 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_bundle(&self, master: &NodeName, bundle: &Bundle) -> Result<PathBuf, CaDirectoryError> {
+    pub fn keep_bundle(&self, master: &NodeName, bundle: &Bundle) -> Result<PathBuf> {
+        self.keep_node_file(master, &bundle.to_pem(), 0o600)
+    }
+
+    fn keep_node_file(&self, master: &NodeName, text: &str, mode: u32) -> Result<PathBuf> {
         let path = self.bundle(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
-        self.record(master, &bundle.to_pem())?;
-        durable::replace(&path, bundle.to_pem().as_bytes(), 0o600, None)?;
+        self.record(master, text)?;
+        durable::replace(&path, text.as_bytes(), mode, None)?;
         Ok(path)
     }
 
@@ -313,7 +309,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn enrolled(&self, master: &NodeName) -> Result<Option<Result<Certificates, Fault>>, CaDirectoryError> {
+    pub fn enrolled(&self, master: &NodeName) -> Result<Option<Result<Certificates, Fault>>> {
         let text = self.read(&self.bundle(master))?.filter(|text| Certificates::are_in(text.as_bytes()));
         Ok(text.map(|text| Certificates::read(text.as_bytes())))
     }
@@ -322,7 +318,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the file is there and cannot be read.
-    pub fn keys_of(&self, master: &NodeName) -> Result<Vec<PublicKey>, CaDirectoryError> {
+    pub fn keys_of(&self, master: &NodeName) -> Result<Vec<PublicKey>> {
         if let Some(certificates) = self.enrolled(master)? {
             return Ok(certificates.map(|certificates| certificates.keys()).unwrap_or_default());
         }
@@ -334,24 +330,15 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_certificates(
-        &self,
-        master: &NodeName,
-        certificates: &Certificates,
-    ) -> Result<PathBuf, CaDirectoryError> {
-        let path = self.bundle(master);
-        durable::directory(&self.place.join("nodes"), 0o700)?;
-        durable::directory(path.parent().unwrap_or(&self.place), 0o700)?;
-        self.record(master, &certificates.to_pem())?;
-        durable::replace(&path, certificates.to_pem().as_bytes(), 0o644, None)?;
-        Ok(path)
+    pub fn keep_certificates(&self, master: &NodeName, certificates: &Certificates) -> Result<PathBuf> {
+        self.keep_node_file(master, &certificates.to_pem(), 0o644)
     }
 
     /// Keeps those of all masters in one file, which each of them may be given.
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_shared(&self, certificates: &Certificates) -> Result<PathBuf, CaDirectoryError> {
+    pub fn keep_shared(&self, certificates: &Certificates) -> Result<PathBuf> {
         let path = self.place.join(quorate_model::manifest::DROPPED_BUNDLE);
         durable::replace(&path, certificates.to_pem().as_bytes(), 0o644, None)?;
         Ok(path)
@@ -360,15 +347,14 @@ impl CaDirectory {
     /// Returns where what the API server of a master shows to etcd lies: certificate and key, under the names that
     /// kubeadm gives them.
     pub fn etcd_client(&self, master: &NodeName) -> [PathBuf; 2] {
-        let directory = self.place.join("nodes").join(master.as_str());
-        ["crt", "key"].map(|kind| directory.join(format!("apiserver-etcd-client.{kind}")))
+        ["crt", "key"].map(|kind| self.bundle(master).with_file_name(format!("apiserver-etcd-client.{kind}")))
     }
 
     /// Returns the same as a bundle, when it is there; what cannot be read as one counts as a fault.
     ///
     /// # Errors
     /// When a file is there and cannot be read.
-    pub fn issued_etcd_client(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>, CaDirectoryError> {
+    pub fn issued_etcd_client(&self, master: &NodeName) -> Result<Option<Result<Bundle, Fault>>> {
         let [certificate, key] = self.etcd_client(master);
         let (Some(certificate), Some(key)) = (self.read(&certificate)?, self.read(&key)?) else { return Ok(None) };
         let ca = self.read(&self.ca())?.unwrap_or_default();
@@ -381,7 +367,7 @@ impl CaDirectory {
     ///
     /// # Errors
     /// When the directory cannot be written.
-    pub fn keep_etcd_client(&self, master: &NodeName, bundle: &Bundle) -> Result<(), CaDirectoryError> {
+    pub fn keep_etcd_client(&self, master: &NodeName, bundle: &Bundle) -> Result {
         let [certificate, key] = self.etcd_client(master);
         durable::directory(&self.place.join("nodes"), 0o700)?;
         durable::directory(certificate.parent().unwrap_or(&self.place), 0o700)?;
@@ -390,7 +376,7 @@ impl CaDirectory {
         Ok(durable::replace(&certificate, bundle.certificate().as_bytes(), 0o644, None)?)
     }
 
-    pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>, CaDirectoryError> {
+    pub(super) fn read(&self, path: &Path) -> Result<Option<Zeroizing<String>>> {
         match quorate_base::limited::read(path, MOST_BYTES as u64).map(Zeroizing::new) {
             Ok(bytes) => Ok(Some(Zeroizing::new(quorate_base::text::lossy(&bytes)))),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),

@@ -24,7 +24,7 @@ fn wanted<'a>(issuer: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(
             ca,
         )),
         Role::ApiServer => {
-            profile::serving(manifest, master, now()).zip(issuer.serving.as_ref().map(|it| it.authority.certificate()))
+            profile::serving(manifest, master, now()).zip(issuer.serving.as_ref().map(|it| it.certificate()))
         }
     });
     profiles.collect()
@@ -33,11 +33,10 @@ fn wanted<'a>(issuer: &'a Issuer, manifest: &Manifest, master: &Master) -> Vec<(
 /// Makes a certificate for each of `keys` that the manifest asks one for.
 pub fn certify(issuer: &Issuer, manifest: &Manifest, master: &Master, keys: &[PublicKey]) -> Result<Certificates> {
     let mut certificates = Certificates::default();
-    for ((profile, ca), (key, role)) in
-        wanted(issuer, manifest, master).into_iter().zip(keys.iter().zip(Role::of(manifest, master)))
-    {
+    let keys = keys.iter().zip(Role::of(manifest, master));
+    for ((profile, ca), (key, role)) in wanted(issuer, manifest, master).into_iter().zip(keys) {
         let authority = match (role, &issuer.serving) {
-            (Role::ApiServer, Some(serving)) => &serving.authority,
+            (Role::ApiServer, Some(serving)) => serving,
             _ => &issuer.authority,
         };
         certificates.add(authority.certify(&profile, key)?)?;

@@ -1,8 +1,7 @@
 //! Opens the CA directory to issue certificates for one manifest.
 
 use super::bundle::{self, Force};
-use super::passphrase;
-use super::serving::Serving;
+use super::{passphrase, serving};
 use crate::ca::directory::{CaDirectory, CaDirectoryError, CaKind};
 use crate::ca::enrolled;
 use anyhow::{Context, Result};
@@ -28,7 +27,8 @@ pub struct Issuer {
     pub authority: Authority,
     /// Its fingerprint.
     pub ca: Digest,
-    pub serving: Option<Serving>,
+    /// The API servers' CA.
+    pub serving: Option<Authority>,
     pub lifetime: Lifetime,
     /// The certificates that new ones have to be newer than.
     pub history: History,
@@ -46,8 +46,7 @@ pub fn unlock(directory: CaDirectory, manifest: &Manifest) -> Result<CaDirectory
 fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authority> {
     if manifest.ca.is_some() && !ca_directory.ca().exists() && !ca_directory.key(CaKind::Cluster).exists() {
         let place = sanitize::path(ca_directory.path());
-        let why = anyhow::anyhow!("the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
-        return Err(why).context(Exit::Usage);
+        crate::bail_as!(Usage, "the manifest pins a CA, and '{place}' has none; {OWN_DIRECTORY}");
     }
     let authority = ca_directory.authority(CaKind::Cluster).inspect_err(|error| {
         if manifest.ca.is_some() && matches!(error, CaDirectoryError::Authority { .. }) {
@@ -59,8 +58,7 @@ fn authority(ca_directory: &CaDirectory, manifest: &Manifest) -> Result<Authorit
     let ends = authority.validity()?.not_after;
     if ends < now() {
         let ca = sanitize::path(&ca_directory.ca());
-        let why = anyhow::anyhow!("the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
-        return Err(why).context(Exit::Refused);
+        crate::bail_as!(Refused, "the CA '{ca}' expired at {ends}; 'quorate help trust' tells how to replace it");
     }
     if let Some(pinned) = manifest.ca.filter(|pinned| *pinned != ca) {
         return Err(anyhow::anyhow!(
@@ -84,7 +82,7 @@ impl Issuer {
         let authority = authority(&ca_directory, manifest)?;
         let (ca, ends) = (fingerprint(authority.certificate())?, authority.validity()?.not_after);
         ca_directory.restore_certificates()?;
-        let serving = Serving::of(manifest, &ca_directory)?;
+        let serving = serving::of(manifest, &ca_directory)?;
         if ends.duration_since(now()).as_hours() < CA_WARNING_DAYS * 24 {
             warnln!(
                 "warning: the CA expires at {ends}, and no certificate works after that; 'quorate help trust' tells how to replace it"

@@ -1,6 +1,6 @@
 //! The CA directory's record of every certificate that opens etcd. Nothing is ever removed from it.
 
-use crate::ca::directory::{CaDirectory, CaDirectoryError, CaKind};
+use crate::ca::directory::{CaDirectory, CaDirectoryError, CaKind, Result};
 use quorate_base::durable;
 use quorate_base::ident::NodeName;
 use quorate_model::manifest::{Identity, Master};
@@ -9,8 +9,6 @@ use quorate_model::pki::ledger::{Issued, Order};
 use std::io;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-
-type Result<T = ()> = std::result::Result<T, CaDirectoryError>;
 
 const ORDERS: &str = "orders.json";
 
@@ -78,16 +76,20 @@ impl CaDirectory {
 
     /// Records that the keys in the bundle of `master` were made in passing, by a request for another master's.
     pub fn keep_as_by_product(&self, master: &NodeName) -> Result {
-        self.current(master)?.iter().try_for_each(|it| Ok(durable::replace(&self.by_product(it), &[], 0o644, None)?))
+        self.mark_all(&self.current(master)?, "unused")
     }
 
     /// Returns whether `issued` has that record. If a master installs it after all, the cluster learns of it there.
     pub fn is_by_product(&self, issued: &Issued) -> bool {
-        self.by_product(issued).exists()
+        self.mark(issued, "unused").exists()
     }
 
-    fn by_product(&self, issued: &Issued) -> PathBuf {
-        self.place.join("issued").join(issued.master.as_str()).join(format!("{}.unused", issued.serial))
+    pub(super) fn mark_all(&self, issued: &[Issued], kind: &str) -> Result {
+        issued.iter().try_for_each(|it| Ok(durable::replace(&self.mark(it, kind), &[], 0o644, None)?))
+    }
+
+    pub(super) fn mark(&self, issued: &Issued, kind: &str) -> PathBuf {
+        self.place.join("issued").join(issued.master.as_str()).join(format!("{}.{kind}", issued.serial))
     }
 
     /// Returns whether the keys under this master's name were made for a machine with another identity.

@@ -21,8 +21,7 @@ pub fn opened(ca_directory: CaDirectory) -> Result<CaDirectory> {
 pub(super) fn chosen() -> Result<Zeroizing<String>> {
     let first = ask("passphrase for the key of the new CA: ")?;
     if first.is_empty() {
-        return Err(anyhow!("an empty passphrase protects nothing; leave out '--passphrase' to have none"))
-            .context(Exit::Usage);
+        crate::bail_as!(Usage, "an empty passphrase protects nothing; leave out '--passphrase' to have none");
     }
     if ask("the same again: ")? != first {
         return Err(anyhow!("the passphrases differ; no CA was created")).context(Exit::Usage);

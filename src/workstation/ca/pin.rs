@@ -73,8 +73,7 @@ fn pinned(text: &[u8], ca: &Digest) -> Result<String, &'static str> {
     let first = lines[spec + 1..].iter().find(|line| !line.trim().is_empty() && !line.trim().starts_with('#'));
     let indent: String = first.into_iter().flat_map(|line| line.chars().take_while(|char| *char == ' ')).collect();
     let pin = format!("{indent}pki: {{ ca: \"sha256:{ca}\" }}   # bundles of another CA are refused\n");
-    let with: String =
-        lines[..=spec].iter().copied().chain([pin.as_str()]).chain(lines[spec + 1..].iter().copied()).collect();
+    let with = lines[..=spec].concat() + &pin + &lines[spec + 1..].concat();
     let after = parse("manifest.yaml", with.as_bytes()).map(|parsed| parsed.manifest);
     // Nothing is left to belief: the result is read, and differs by the pin alone.
     let pinned = after.as_ref().is_ok_and(|after| after.ca == Some(*ca));

@@ -43,10 +43,8 @@ pub fn supply(
             };
             input::text(&directory.bundle(name))?
         };
-        sayln!(
-            "issued  {name}  ({})",
-            if *supply == CertificateSource::NewKeys { "new keys" } else { "the same keys" }
-        );
+        let keys = if *supply == CertificateSource::NewKeys { "new keys" } else { "the same keys" };
+        sayln!("issued  {name}  ({keys})");
         issued.insert(name.clone(), text);
     }
     enrolled::share(&desk, manifest).map(|_| issued)

@@ -30,8 +30,7 @@ pub struct Draft {
 impl Draft {
     pub fn read(path: &Path) -> Result<Self> {
         if path == Path::new("-") || path.metadata().is_ok_and(|found| !found.is_file()) {
-            let why = anyhow!("'{}' is not a regular file; save the manifest in one", sanitize::path(path));
-            return Err(why).context(Exit::Usage);
+            crate::bail_as!(Usage, "'{}' is not a regular file; save the manifest in one", sanitize::path(path));
         }
         let (text, manifest) = input::valid_manifest(path)?;
         Ok(Self { path: path.to_owned(), saved: text.clone(), text, manifest, source: None })
@@ -68,10 +67,9 @@ impl Draft {
             self.source = origin::source(&history, in_force).cloned();
         }
         if origin == Origin::Outdated && !overwrites {
-            refuse(&self.path, &self.manifest, in_force, &history)
-        } else {
-            Ok(())
+            refuse(&self.path, &self.manifest, in_force, &history)?;
         }
+        Ok(())
     }
 
     /// Replaces the text by an edited one.
@@ -87,8 +85,7 @@ impl Draft {
         match origin::next_generation(&self.text, &self.manifest, cluster, now()) {
             Ok(next) => self.set(next),
             Err(NoSuccessor::SplitCluster) => {
-                Err(anyhow!("the masters run different etcd clusters; see 'quorate status --all'"))
-                    .context(Exit::Refused)
+                crate::bail_as!(Refused, "the masters run different etcd clusters; see 'quorate status --all'")
             }
             Err(NoSuccessor::RecoveryExpired) => bail!(
                 "the recovery drafted in '{file}' has expired; discard it with 'quorate fetch {}', or if you still need it, \

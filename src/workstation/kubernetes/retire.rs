@@ -68,12 +68,10 @@ impl<'a> Nodes<'a> {
         };
         sayln!("{name}  remove its node");
         let Err(error) = self.masters.ask::<()>(self.asked, step) else { return Ok(true) };
+        kept(&error.root_cause().to_string());
         match exit::of(&error) {
-            Exit::Refused => Ok(kept(&error.root_cause().to_string())),
-            exit => {
-                kept(&error.root_cause().to_string());
-                Err(anyhow!("the Kubernetes node of {name} is not removed; {remedy}").context(exit))
-            }
+            Exit::Refused => Ok(false),
+            exit => Err(anyhow!("the Kubernetes node of {name} is not removed; {remedy}").context(exit)),
         }
     }
 

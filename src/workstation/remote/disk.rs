@@ -8,7 +8,6 @@ use std::net::IpAddr;
 const RECOVERY_KEY: &str = "/usr/lib/bareos/recovery-key";
 /// A volume of cloud-init counts only if quorate has found a manifest on it. An ejected CD can keep its link.
 const HAS_SEED: &str = include_str!("scripts/has-seed.sh");
-const WIPE: &str = include_str!("scripts/wipe.sh");
 
 /// The answer to `quorate etcd members --json`.
 #[derive(Debug, Deserialize)]
@@ -79,7 +78,7 @@ impl Connection {
         // Unlike a power-off on battery, a wipe can wait the 90 s that systemd gives a unit to stop.
         self.stop_reconciling_within(None, 120)?;
         let _or_at_the_power_off = self.stop_pods();
-        let output = self.output_within(Limit::of(LONG * 6), &["sh", "-c", WIPE], &[])?;
+        let output = self.output_within(Limit::of(LONG * 6), &["sh", "-c", include_str!("scripts/wipe.sh")], &[])?;
         let text = String::from_utf8_lossy(&output);
         let listed =
             |key: &str| text.lines().filter_map(|it| it.strip_prefix(key)).map(quorate_base::sanitize::line).collect();

@@ -88,13 +88,15 @@ impl Facts {
         let fact = |key| first(key).map_or(Fact::Absent, |text| Fact::Known(text.to_owned()));
         let clock = first("clock").and_then(|text| text.parse().ok()).unwrap_or_default();
         let mac = |link: &[&str], key| after(link, key)?.parse::<Mac>().ok();
+        // The words of the line of `ip link` for `name`, which that writes as `eth0:` or `eth0@if5:`.
+        let link =
+            |name: &str| words("link").find(|it| it.get(1).and_then(|it| it.split([':', '@']).next()) == Some(name));
         let address = |words: Vec<&str>| {
             let name = *words.get(1)?;
-            let link = self::link(all("link"), name);
             Some(Address {
                 subnet: Cidr::from_text(words.get(3)?).ok()?,
                 link: sanitize::line(name),
-                mac: mac(&link, "link/ether"),
+                mac: mac(&link(name).unwrap_or_default(), "link/ether"),
                 is_physical: all("physical").any(|it| it == name),
                 is_dynamic: words.contains(&"dynamic"),
             })
@@ -158,12 +160,6 @@ impl Facts {
 
 fn after<'a>(words: &[&'a str], key: &str) -> Option<&'a str> {
     words.iter().copied().skip_while(|word| *word != key).nth(1)
-}
-
-/// Returns the words of the line of `ip link` for `name`, which that writes as `eth0:` or `eth0@if5:`.
-fn link<'a>(lines: impl Iterator<Item = &'a str>, name: &str) -> Vec<&'a str> {
-    let mut links = lines.map(|line| line.split_whitespace().collect::<Vec<_>>());
-    links.find(|words| words.get(1).and_then(|it| it.split([':', '@']).next()) == Some(name)).unwrap_or_default()
 }
 
 #[cfg(test)]

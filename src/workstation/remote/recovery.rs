@@ -103,13 +103,10 @@ fn disk(host: &Host) -> Result<Disk> {
     let (time, is_joining) = master.answer(&["sh", "-c", MARKS], &[])?;
     // A blank host runs no member, and may not have quorate yet.
     let is_blank = data == Data::Missing && host.answer.as_ref().is_ok_and(|it| it.in_force.is_none());
-    let position = match is_blank {
-        true => Ok(None),
-        false => master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]),
-    };
-    let position = match position {
-        Err(error @ Error::Unreachable(_)) => return Err(error),
-        position => position.ok().flatten(),
+    let ask = || master.answer_within::<Option<Position>>(Limit::of(SLOW), &["quorate", "etcd", "position"], &[]);
+    let position = match (!is_blank).then(ask) {
+        Some(Err(error @ Error::Unreachable(_))) => return Err(error),
+        answer => answer.and_then(Result::ok).flatten(),
     };
     // The note is of the cluster before, until a master has had a quorum in its new one.
     let reached = reached.filter(|it| position.as_ref().is_none_or(|now| now.cluster == it.cluster));

@@ -145,10 +145,9 @@ fn by_keygen(key: &Path, namespace: &str, bytes: &[u8]) -> Result<Envelope, Sign
 }
 
 fn in_agent(key: &PublicKey) -> Result<Key, SigningError> {
-    let (text, file) =
-        (key.to_openssh().map_err(SigningError::Sign)?, tempfile::Builder::new().suffix(".pub").tempfile());
-    file.and_then(|mut file| file.write_all(text.as_bytes()).map(|()| Key::Agent(file)))
-        .map_err(SigningError::Temporary)
+    let text = key.to_openssh().map_err(SigningError::Sign)?;
+    let mut file = tempfile::NamedTempFile::with_suffix(".pub").map_err(SigningError::Temporary)?;
+    file.write_all(text.as_bytes()).map(|()| Key::Agent(file)).map_err(SigningError::Temporary)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::signed::{Signed, covers, signature_of};
 use anyhow::{Context, Result, anyhow, bail};
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln};
-use quorate_model::manifest::{Manifest, dates};
+use quorate_model::manifest::{Manifest, dates, signature_file};
 use quorate_model::trust::MANIFEST_NAMESPACE;
 use quorate_model::trust::clock::Clock;
 use quorate_model::trust::envelope::Envelope;
@@ -65,9 +65,7 @@ pub fn key(path: &Path) -> Result<Key> {
 
 /// Returns where the signature of a manifest lies.
 pub fn signature_path(manifest: &Path) -> PathBuf {
-    let mut path = manifest.as_os_str().to_owned();
-    path.push(".sig");
-    path.into()
+    signature_file(manifest)
 }
 
 /// Returns the signatures that stay in the file. Signatures of other people are kept unless the user asks for their
@@ -88,8 +86,7 @@ pub fn beside(path: &Path, bytes: &[u8], ours: &Envelope, append: bool) -> Resul
         if let Some(stale) = envelopes.iter().find(|envelope| !envelope.covers(bytes)) {
             bail!("'{shown}' holds a signature of other bytes by {}; sign without --append", stale.fingerprint());
         }
-        let kept: std::result::Result<String, _> = others.map(Envelope::to_text).collect();
-        return Ok(kept?);
+        return Ok(others.map(Envelope::to_text).collect::<Result<_, _>>()?);
     }
     if let Some(other) = others.into_iter().find(|envelope| envelope.covers(bytes)) {
         bail!(

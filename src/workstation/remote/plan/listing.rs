@@ -35,23 +35,20 @@ pub fn search(
         if skip.contains(&master.name) || !asked.insert(master.address) {
             continue;
         }
-        let answer = ask(&master, &queue);
-        if let Ok(Some(found)) = &answer
-            && found.cluster_id == file.cluster_id
-        {
-            lists.insert(master.address, found.voters.clone());
-        }
-        match answer {
+        match ask(&master, &queue) {
             Ok(Some(found)) if found.cluster_id != file.cluster_id => drop(foreign.insert(master.address)),
-            Ok(Some(found)) if newest.as_ref().is_none_or(|it| it.generation < found.generation) => {
-                // A later generation knows better than the file which hosts are worth waiting for.
-                if found.generation > file.generation {
-                    queue.clear();
+            Ok(Some(found)) => {
+                lists.insert(master.address, found.voters.clone());
+                if newest.as_ref().is_none_or(|it| it.generation < found.generation) {
+                    // A later generation knows better than the file which hosts are worth waiting for.
+                    if found.generation > file.generation {
+                        queue.clear();
+                    }
+                    queue.extend(found.voters.iter().cloned());
+                    newest = Some(found);
                 }
-                queue.extend(found.voters.iter().cloned());
-                newest = Some(found);
             }
-            Ok(_) => {}
+            Ok(None) => {}
             Err(error) => drop(silent.insert(master.address, error)),
         }
     }

@@ -17,12 +17,8 @@ pub enum Kind {
 impl Kind {
     /// Returns the kind of the package with this name.
     pub fn of(name: &str) -> Option<Self> {
-        match name {
-            "quorate" => Some(Self::Program),
-            "quorate-master" => Some(Self::Master),
-            "quorate-kubernetes" => Some(Self::Kubernetes),
-            _ => name.starts_with("quorate-etcd-").then_some(Self::Etcd),
-        }
+        let exact = [Self::Program, Self::Master, Self::Kubernetes].into_iter().find(|kind| kind.name() == name);
+        exact.or(name.starts_with("quorate-etcd-").then_some(Self::Etcd))
     }
 
     fn name(self) -> &'static str {

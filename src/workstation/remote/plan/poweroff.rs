@@ -113,10 +113,8 @@ mod tests {
     #[test]
     fn only_a_host_that_may_be_this_clusters_master_is_stopped() {
         let file = manifest(&[]);
-        let (m1, foreign) = (
-            &file.voters[0],
-            Manifest { cluster_id: "00000000-0000-4000-8000-000000000000".parse().unwrap(), ..file.clone() },
-        );
+        let m1 = &file.voters[0];
+        let foreign = Manifest { cluster_id: "00000000-0000-4000-8000-000000000000".parse().unwrap(), ..file.clone() };
         for (answer, expected) in [
             (Ok(Some(file.clone())), "Stages"),
             (Err(Error::TooOld(m1.name.clone())), "Stages"),

@@ -9,11 +9,9 @@ const MOST_CLOCK_OFFSET_S: i64 = 30;
 
 pub(super) fn objections(manifest: &Manifest, job: &Job) -> Vec<String> {
     let (target, facts) = (&job.target, &job.target.facts);
-    if target.standing == Standing::Outside {
-        // Any other remedy would be carried out on a host that is not meant.
-        if let Some(why) = stranger(manifest, job) {
-            return vec![why];
-        }
+    // Any other remedy would be carried out on a host that is not meant.
+    if let Some(why) = stranger(manifest, job).filter(|_| target.standing == Standing::Outside) {
+        return vec![why];
     }
     let mut found = Vec::new();
     if target.is_running() {

@@ -42,13 +42,8 @@ impl Age {
 
 impl fmt::Display for Age {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.revision {
-            Some(revision) => write!(f, "revision {revision}, ")?,
-            None => f.write_str("revision unknown, ")?,
-        }
-        match self.time {
-            Some(time) => write!(f, "{time:.0}"),
-            None => f.write_str("time unknown"),
-        }
+        let revision = self.revision.map_or("unknown".into(), |revision| revision.to_string());
+        let time = self.time.map_or("time unknown".into(), |time| format!("{time:.0}"));
+        write!(f, "revision {revision}, {time}")
     }
 }

@@ -210,14 +210,11 @@ fn check_id(path: &str, file: &Manifest, cluster: &Cluster, named: u64) -> Resul
     };
     let Some((name, formed)) = stranded(file) else { return Ok(()) };
     // 'follows' names one cluster, and another master may need the one that it names now.
+    let needs_present = file.follows.is_some_and(|cluster_id| {
+        cluster.in_force().any(|(_, it)| it.manifest.etcd == EtcdPhase::Formed { cluster_id })
+    });
     match stranded(&Manifest { follows: Some(formed), ..file.clone() }) {
-        Some(_)
-            if cluster.in_force().any(|(_, it)| {
-                file.follows.is_some_and(|id| it.manifest.etcd == EtcdPhase::Formed { cluster_id: id })
-            }) =>
-        {
-            Err(Refusal::JoinsLater(name))
-        }
+        Some(_) if needs_present => Err(Refusal::JoinsLater(name)),
         _ => Err(Refusal::Stranded(name, formed, named)),
     }
 }

@@ -100,9 +100,8 @@ pub(super) fn majority(before: Option<&Manifest>, file: &Manifest, survivors: &[
 /// Returns etcd's voters. If no survivor knows them, it returns each list that etcd may have: a manifest changes nothing
 /// without a quorum, so all count from the one that was in force at the last known quorum.
 fn possible_voters(before: Option<&Manifest>, file: &Manifest, survivors: &[&Disk]) -> Vec<Vec<IpAddr>> {
-    if let Some(voters) =
-        newest(file, survivors.iter().copied().filter(|it| it.voters.is_some())).and_then(|it| it.voters.clone())
-    {
+    let informed = survivors.iter().copied().filter(|it| it.voters.is_some());
+    if let Some(voters) = newest(file, informed).and_then(|it| it.voters.clone()) {
         return vec![voters];
     }
     let Some((before, disk)) = before.zip(newest(file, survivors.iter().copied())) else { return Vec::new() };
