@@ -1,11 +1,12 @@
 //! `quorate check FILE…`: everything that can be said of a manifest without a host, in one pass.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::{out, sanitize, say, sayln};
 use quorate_model::manifest::parse::Parsed;
 use quorate_model::manifest::succession;
 use quorate_model::yaml::finding::{Finding, Findings, Weight, sarif};
+use quorate_workstation::bail_as;
 use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -47,6 +48,7 @@ enum Verdict {
     Wrong(Findings),
     /// The file is in order, and a host that has the other one in force refuses it.
     MayNotFollow {
+        what: String,
         why: String,
         text: String,
     },
@@ -59,17 +61,17 @@ enum Verdict {
 pub fn run(args: &CheckArgs) -> Result<Exit> {
     let format = if args.json { Format::Json } else { args.format };
     if args.against.is_some() && args.files.len() > 1 {
-        return Err(anyhow!("--against compares one manifest with another; name one FILE")).context(Exit::Usage);
+        bail_as!(Usage, "--against compares one manifest with another; name one FILE");
     }
     let mut exit = Exit::Fine;
     let mut documents = Vec::new();
     for file in &args.files {
         let verdict = judge(file, args.against.as_deref())?;
         let ended = match format {
-            Format::Text => tell(file, args.against.as_deref(), &verdict)?,
+            Format::Text => tell(file, &verdict)?,
             Format::Json => document(&verdict),
             Format::Github | Format::Sarif => {
-                let (ended, findings) = findings(file, args.against.as_deref(), verdict);
+                let (ended, findings) = findings(file, verdict);
                 documents.push(findings);
                 ended
             }
@@ -100,7 +102,8 @@ fn judge(file: &Path, against: Option<&Path>) -> Result<Verdict> {
         };
         let text = String::from_utf8_lossy(&bytes).into_owned();
         if let Err(why) = succession::follows(&before, &parsed.manifest) {
-            return Ok(Verdict::MayNotFollow { why, text });
+            let what = format!("'{}' may not follow '{}'", file.display(), old.display());
+            return Ok(Verdict::MayNotFollow { what, why, text });
         }
         if let Err(why) = succession::judge_bootstrapped(&before, &parsed.manifest) {
             let warning = Findings::new(&sanitize::path(file), &text, vec![refused_after_bootstrap(why)]);
@@ -125,13 +128,11 @@ fn refused_after_bootstrap(why: String) -> Finding {
 }
 
 /// Tells people.
-fn tell(file: &Path, against: Option<&Path>, verdict: &Verdict) -> Result<Exit> {
+fn tell(file: &Path, verdict: &Verdict) -> Result<Exit> {
     let parsed = match verdict {
         Verdict::Accepted(parsed) => parsed,
         Verdict::Wrong(findings) => return Ok(input::refuse(findings, false)),
-        Verdict::MayNotFollow { why, .. } => {
-            return Err(anyhow!("{}: {why}", may_not_follow(file, against))).context(Exit::Refused);
-        }
+        Verdict::MayNotFollow { what, why, .. } => bail_as!(Refused, "{what}: {why}"),
     };
     input::print(&parsed.remarks());
     let manifest = &parsed.manifest;
@@ -174,17 +175,17 @@ fn document(verdict: &Verdict) -> Exit {
 }
 
 /// Returns everything as findings: CI knows nothing else.
-fn findings(file: &Path, against: Option<&Path>, verdict: Verdict) -> (Exit, Findings) {
+fn findings(file: &Path, verdict: Verdict) -> (Exit, Findings) {
     match verdict {
         Verdict::Accepted(parsed) => (Exit::Fine, parsed.remarks()),
         Verdict::Wrong(findings) => (input::exit_of(&findings), findings),
-        Verdict::MayNotFollow { why, text } => {
+        Verdict::MayNotFollow { what, why, text } => {
             let finding = Finding {
                 weight: Weight::Unsafe,
                 rule: "succession",
                 field: String::new(),
                 place: 0..0,
-                what: may_not_follow(file, against),
+                what,
                 why,
                 instead: "'quorate diff OLD NEW' shows the changes".into(),
                 related: Vec::new(),
@@ -192,8 +193,4 @@ fn findings(file: &Path, against: Option<&Path>, verdict: Verdict) -> (Exit, Fin
             (Exit::Refused, Findings::new(&sanitize::path(file), &text, vec![finding]))
         }
     }
-}
-
-fn may_not_follow(file: &Path, against: Option<&Path>) -> String {
-    format!("'{}' may not follow '{}'", file.display(), against.unwrap_or(Path::new("")).display())
 }

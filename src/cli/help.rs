@@ -9,8 +9,8 @@ use quorate_base::code::{Code, RULE_REMEDY, RULES};
 use quorate_base::exit::Exit;
 use quorate_base::{say, sayln};
 use std::ffi::OsStr;
-use std::fmt::Write;
 use std::sync::LazyLock;
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 /// Arguments of `quorate help`.
 #[derive(Debug, clap::Args)]
@@ -129,31 +129,11 @@ impl Topic {
 
     /// Returns the text as a terminal shows it: paragraphs wrapped, the rest as it is.
     fn shown(&self) -> String {
-        self.text.lines().fold(String::new(), |mut out, line| {
-            // Writing to a String cannot fail; the Result is the trait's.
-            let _ = if line.starts_with(' ') { writeln!(out, "{line}") } else { writeln!(out, "{}", wrapped(line)) };
-            out
-        })
+        let options = Options::new(WIDTH).wrap_algorithm(WrapAlgorithm::FirstFit).break_words(false);
+        let options = options.word_separator(WordSeparator::AsciiSpace).word_splitter(WordSplitter::NoHyphenation);
+        let shown = |line: &str| if line.starts_with(' ') { line.to_owned() } else { textwrap::fill(line, &options) };
+        self.text.lines().map(|line| shown(line) + "\n").collect()
     }
-}
-
-/// Returns one paragraph in lines of at most [`WIDTH`] letters, broken at spaces.
-fn wrapped(paragraph: &str) -> String {
-    let mut out = String::new();
-    let mut taken = 0;
-    for word in paragraph.split(' ') {
-        let length = word.chars().count();
-        if taken > 0 && taken + 1 + length > WIDTH {
-            out.push('\n');
-            taken = 0;
-        } else if taken > 0 {
-            out.push(' ');
-            taken += 1;
-        }
-        out.push_str(word);
-        taken += length;
-    }
-    out
 }
 
 #[cfg(test)]

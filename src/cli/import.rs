@@ -52,12 +52,8 @@ pub fn run(args: &ImportArgs) -> Result<Exit> {
     let text = render::manifest(&draft, &args.name, &init::random_uuid()?, &init::now());
     say!("{text}");
     draft.notes.iter().for_each(|note| warnln!("note: {}", sanitize::sentence(note)));
-    Ok(parse("the printed manifest", text.as_bytes()).map_or_else(
-        |findings| {
-            // Without excerpts, which could show the password.
-            warnln!("correct this before you sign it:\n{findings}");
-            input::exit_of(&findings)
-        },
-        |_| Exit::Fine,
-    ))
+    let Err(findings) = parse("the printed manifest", text.as_bytes()) else { return Ok(Exit::Fine) };
+    // Without excerpts, which could show the password.
+    warnln!("correct this before you sign it:\n{findings}");
+    Ok(input::exit_of(&findings))
 }

@@ -7,7 +7,7 @@ mod advice;
 pub(super) mod keys;
 mod site;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::ident::{Digest, Generation, NodeName};
 use quorate_base::say;
@@ -71,11 +71,11 @@ pub fn run(args: &InitArgs) -> Result<Exit> {
             _ if masters == 2 => "add a third master, which may be a small machine that '--arbiter NAME' marks; or start a trial with '--test'".to_owned(),
             _ => "start with 3 masters, or for a trial with '--test'".to_owned(),
         };
-        return Err(anyhow::anyhow!("{why}: {instead}")).context(Exit::Refused);
+        return Err(anyhow!("{why}: {instead}")).context(Exit::Refused);
     }
     let ca = pinned(CaDirectory::at(&args.dir))?;
     let spec = args.site.spec(args.kubernetes, &args.login.login())?;
-    let api = site::api(None).filter(|_| args.kubernetes && spec.is_none());
+    let api = (args.kubernetes && spec.is_none()).then(|| site::api(None));
     let mut text = starter(name.as_str(), masters, spec, environment, ca, &random_uuid()?, &now());
     if !args.site.hosts.is_empty() {
         text = text.replacen("id_ed25519\n", "id_ed25519 --packages packages\n", 1);
@@ -199,9 +199,7 @@ spec:
 /// Returns a random UUID (RFC 9562 §5.4).
 pub(super) fn random_uuid() -> Result<String> {
     let mut bytes = [0_u8; 16];
-    if let Err(error) = getrandom::fill(&mut bytes) {
-        bail!("cannot draw a random cluster id: {error}");
-    }
+    getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot draw a random cluster id: {error}"))?;
     bytes[6] = bytes[6] & 0x0f | 0x40;
     bytes[8] = bytes[8] & 0x3f | 0x80;
     let hex = bytes.map(|byte| format!("{byte:02x}")).concat();
@@ -209,8 +207,7 @@ pub(super) fn random_uuid() -> Result<String> {
 }
 
 pub(super) fn now() -> String {
-    let now = quorate_base::clock::now();
-    jiff::Timestamp::from_second(now.as_second()).unwrap_or(now).to_string()
+    format!("{:.0}", quorate_base::clock::now())
 }
 
 #[cfg(test)]

@@ -25,8 +25,7 @@ pub struct KubeadmArgs {
 /// # Errors
 /// When the manifest cannot be read.
 pub fn run(args: &KubeadmArgs) -> Result<Exit> {
-    let (_, parsed) = input::manifest(&args.manifest)?;
-    match parsed {
+    match input::manifest(&args.manifest)?.1 {
         Ok(parsed) => {
             input::print(&parsed.remarks().only(|finding| finding.rule == CLUSTER_RANGES));
             say!("{}", configuration(&parsed.manifest, args.port));

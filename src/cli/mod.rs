@@ -32,9 +32,10 @@ pub mod verify;
 mod wipe;
 mod wrap;
 
+use clap::builder::StyledStr;
 use clap::{FromArgMatches, Parser, Subcommand};
 use quorate_base::exit::Exit;
-use quorate_base::{colour, out};
+use quorate_base::{colour, out, say};
 use std::time::Duration;
 
 /// Sets up and maintains Kubernetes masters (VIP, etcd and control plane) from one signed manifest, and refuses changes
@@ -106,47 +107,35 @@ pub enum Verb {
 /// Reads the command line and runs the verb.
 ///
 /// # Errors
-/// As [`Cli::run`]. What is wrong with the command line is printed here, and is an answer.
+/// Those of the verb; [`quorate_workstation::exit::of`] tells how the process ends. What is wrong with the command line
+/// is printed here, and is an answer.
 pub fn run(version: &'static str) -> anyhow::Result<Exit> {
     match groups::command().version(version).try_get_matches().and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => cli.run(),
+        Ok(cli) => cli.verb.run(),
         // Help and version are answers like any other: they go where answers go.
         Err(answer) if !answer.use_stderr() => {
-            let text = answer.render();
-            let painted = colour::wanted(&std::io::stdout());
-            if painted {
-                out::print(format_args!("{}", text.ansi()))
-            } else {
-                out::print(format_args!("{text}"))
-            }
+            shown(&answer.render());
             Ok(Exit::Fine)
         }
         Err(mistake) => {
-            let text = mistake.render();
-            let painted = colour::wanted(&std::io::stderr());
-            if painted {
-                out::warn(format_args!("{}", text.ansi()))
-            } else {
-                out::warn(format_args!("{text}"))
-            }
+            out::warn(format_args!("{}", painted(&mistake.render(), &std::io::stderr())));
             Ok(Exit::Usage)
         }
     }
 }
 
 /// Prints what clap wrote, painted for a terminal.
-fn shown(text: &clap::builder::StyledStr) {
-    let painted = colour::wanted(&std::io::stdout());
-    if painted { out::print(format_args!("{}", text.ansi())) } else { out::print(format_args!("{text}")) }
+fn shown(text: &StyledStr) {
+    say!("{}", painted(text, &std::io::stdout()));
 }
 
-impl Cli {
-    /// Runs the verb.
-    ///
-    /// # Errors
-    /// Those of the verb; [`quorate_workstation::exit::of`] tells how the process ends.
-    pub fn run(self) -> anyhow::Result<Exit> {
-        match self.verb {
+fn painted(text: &StyledStr, stream: &impl std::io::IsTerminal) -> String {
+    if colour::wanted(stream) { text.ansi().to_string() } else { text.to_string() }
+}
+
+impl Verb {
+    fn run(self) -> anyhow::Result<Exit> {
+        match self {
             Verb::Init(args) => init::run(&args),
             Verb::Import(args) => import::run(&args),
             Verb::Check(args) => check::run(&args),

@@ -3,9 +3,10 @@
 mod replace;
 mod sign;
 
+use quorate_workstation::bail_as;
 use quorate_workstation::ca::{create, enrolled};
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
@@ -107,8 +108,7 @@ fn init(dir: &Path, manifest: &Path, has_passphrase: bool) -> Result<()> {
 }
 
 fn issue(args: &IssueArgs) -> Result<Exit> {
-    let (_, parsed) = input::manifest(&args.manifest)?;
-    let manifest = match parsed {
+    let manifest = match input::manifest(&args.manifest)?.1 {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
@@ -116,10 +116,10 @@ fn issue(args: &IssueArgs) -> Result<Exit> {
     quorate_workstation::masters::named(&manifest, &args.anew)?;
     for name in &args.anew {
         if desk.ca_directory.enrolled(name)?.is_some() {
-            let why = anyhow::anyhow!(
+            bail_as!(
+                Usage,
                 "{name} makes its own keys; sign its new request with 'quorate pki sign {name}.csr --anew {name}'"
             );
-            return Err(why).context(Exit::Usage);
         }
     }
     let (mut rows, mut bundles) = (Vec::new(), 0);

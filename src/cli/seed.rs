@@ -38,10 +38,9 @@ pub struct SeedArgs {
 /// The manifest is not signed, a bundle is missing or unfit, or no ISO writer is installed; nothing is written then.
 pub fn run(args: &SeedArgs) -> Result<Exit> {
     let signed = Signed::read(&args.manifest)?;
+    let directory = quorate_workstation::ca::directory::CaDirectory::at(&args.dir);
     if !args.no_bundle {
-        quorate_workstation::ca::directory::CaDirectory::at(&args.dir)
-            .check_owner(&signed.manifest)
-            .context(Exit::Refused)?;
+        directory.check_owner(&signed.manifest).context(Exit::Refused)?;
     }
     let mut seeds = Vec::new();
     for master in masters::named(&signed.manifest, &args.master)? {
@@ -50,7 +49,6 @@ pub fn run(args: &SeedArgs) -> Result<Exit> {
         let bundle = || signed.bundle(&args.dir, master, Stale::Refuse)?.ok_or_else(missing).context(Exit::Usage);
         seeds.push((name, if args.no_bundle { None } else { Some(bundle()?) }));
     }
-    let directory = quorate_workstation::ca::directory::CaDirectory::at(&args.dir);
     for (name, bundle) in &seeds {
         bundle.iter().try_for_each(|bundle| directory.keep_as_seeded(name, bundle))?;
     }

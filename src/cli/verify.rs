@@ -2,7 +2,7 @@
 //!
 //! The same way as on a host: size, signature over the raw bytes, and only then the content.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{sanitize, sayln, warnln};
@@ -13,6 +13,7 @@ use quorate_model::trust::clock::Clock;
 use quorate_model::trust::keyring::Keyring;
 use quorate_model::trust::policy::Policy;
 use quorate_model::trust::{Purpose, policy};
+use quorate_workstation::bail_as;
 use quorate_workstation::files::input;
 use serde_json::json;
 use std::path::PathBuf;
@@ -45,27 +46,26 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
     let file = sanitize::path(&args.file);
     let bytes = input::beginning(&args.file, MOST_BYTES as u64)?;
     if bytes.len() > MOST_BYTES {
-        return not_trusted(args, &anyhow!("'{file}' is larger than the limit of {MOST_BYTES} bytes for a manifest"));
+        return not_trusted(args, &format!("'{file}' is larger than the limit of {MOST_BYTES} bytes for a manifest"));
     }
     let signature = args.signature.clone().unwrap_or_else(|| quorate_workstation::sign::signature_path(&args.file));
     let list = args.trust.clone().unwrap_or_else(|| Paths::default().allowed_signers());
     if args.trust.is_none() && !list.exists() {
-        let missing = anyhow!(
+        bail_as!(
+            Usage,
             "this host has no '{}'; name a list of allowed signers with --trust: lines like 'ops@site ssh-ed25519 AAAA…', \
              a name and a public key",
             list.display()
         );
-        return Err(missing).context(Exit::Usage);
     }
     let trusted = String::from_utf8_lossy(&input::read_at_most(&list, trust::keyring::MOST_BYTES)?).into_owned();
-    let policy = policy(args)?;
-    let keyring = Keyring::parse(&trusted, policy);
+    let keyring = Keyring::parse(&trusted, policy(args)?);
     if trusted.contains("PRIVATE KEY-----") {
-        let private = anyhow!(
+        bail_as!(
+            Usage,
             "'{}' is a private key; --trust wants a list of public keys with names: 'ops@site ssh-ed25519 AAAA…'",
             list.display()
         );
-        return Err(private).context(Exit::Usage);
     }
     // Where no line is usable, the refusal tells them all.
     for line in keyring.spoiled().iter().filter(|_| !keyring.is_empty()) {
@@ -73,16 +73,14 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
     }
     if !signature.exists() {
         let path = sanitize::path(&signature);
-        return not_trusted(
-            args,
-            &anyhow!("'{file}' is not signed: there is no '{path}'; sign it with 'quorate sign'"),
-        );
+        let why = format!("'{file}' is not signed: there is no '{path}'; sign it with 'quorate sign'");
+        return not_trusted(args, &why);
     }
     let signature = String::from_utf8_lossy(&input::beginning(&signature, MOST_BYTES as u64)?).into_owned();
     let clock = Clock { now: quorate_base::clock::now(), trusted: true };
     let signed = match trust::verify(bytes, &signature, &keyring, Purpose::NewInput(&clock)) {
         Ok(signed) => signed,
-        Err(error) => return not_trusted(args, &anyhow::Error::new(error).context(format!("'{file}'"))),
+        Err(error) => return not_trusted(args, &format!("'{file}': {:#}", anyhow::Error::new(error))),
     };
     let parsed = match parse(&file, signed.bytes.get()) {
         Ok(parsed) => parsed,
@@ -98,8 +96,7 @@ pub fn run(args: &VerifyArgs) -> Result<Exit> {
             return Ok(Exit::Refused);
         }
         input::print(&parsed.warnings);
-        return Err(anyhow!("'{file}' is signed by {}, but a host would refuse it: {why}", signed.signers.join(", ")))
-            .context(Exit::Refused);
+        bail_as!(Refused, "'{file}' is signed by {}, but a host would refuse it: {why}", signed.signers.join(", "));
     }
     if args.json {
         input::print_json(&json!({
@@ -136,10 +133,10 @@ fn policy(args: &VerifyArgs) -> Result<Policy> {
 }
 
 /// Says in the asked-for form that the signature does not count.
-fn not_trusted(args: &VerifyArgs, error: &anyhow::Error) -> Result<Exit> {
+fn not_trusted(args: &VerifyArgs, why: &str) -> Result<Exit> {
     if args.json {
-        input::print_json(&json!({ "verdict": Exit::NotTrusted.to_string(), "why": format!("{error:#}") }));
+        input::print_json(&json!({ "verdict": Exit::NotTrusted.to_string(), "why": why }));
         return Ok(Exit::NotTrusted);
     }
-    Err(anyhow!("{error:#}")).context(Exit::NotTrusted)
+    bail_as!(NotTrusted, "{why}")
 }

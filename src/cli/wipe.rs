@@ -1,7 +1,7 @@
 //! `quorate wipe`: destroys the keys and data on a server that has left the cluster.
 
 use super::cluster::LoginArgs;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::sayln;
@@ -13,7 +13,7 @@ use quorate_workstation::remote::disk::Wiped;
 use quorate_workstation::remote::plan::wipe::{Target, permit, permit_worker};
 use quorate_workstation::remote::ssh::{Connection, in_parallel};
 use quorate_workstation::workers::{self, Workers};
-use quorate_workstation::{consent, masters};
+use quorate_workstation::{bail_as, consent, masters};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -59,8 +59,7 @@ pub fn run(args: &WipeArgs) -> Result<Exit> {
     };
     let name = &host.name;
     if typed != name.as_str() {
-        let why = anyhow!("nothing was wiped: {address} was {name}; if you mean that host, add '--name {name}'");
-        return Err(why).context(Exit::Refused);
+        bail_as!(Refused, "nothing was wiped: {address} was {name}; if you mean that host, add '--name {name}'");
     }
     let unfinished =
         || format!("{name} may still hold keys or data; repeat this command, or erase its disks from the BMC");
@@ -92,8 +91,7 @@ fn former_name(host: &Connection, file: &Manifest, worker: Option<&(String, Stri
     let masters: Vec<_> =
         listing.manifest.voters.iter().filter(|it| !listing.silent.contains_key(&it.address)).collect();
     let lists: Vec<_> = in_parallel(&masters, |master| host.login.to(master).members()).into_iter().flatten().collect();
-    let permitted = permit(&target, &listing.manifest, &lists);
-    permitted.with_context(refusal).context(Exit::Refused)
+    permit(&target, &listing.manifest, &lists).with_context(refusal).context(Exit::Refused)
 }
 
 fn report(Connection { name, address, .. }: &Connection, wiped: &Wiped, is_worker: bool) {

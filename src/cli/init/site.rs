@@ -8,9 +8,9 @@ use quorate_model::manifest::host::proxy::ProxyUrl;
 use quorate_model::manifest::host::scalar::Server;
 use quorate_model::manifest::scalar::{Cidr, HostName};
 use quorate_model::yaml::read::Scalar;
-use quorate_workstation::masters;
 use quorate_workstation::remote::plan::site::Entry;
 use quorate_workstation::remote::ssh::Login;
+use quorate_workstation::{bail_as, masters};
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -123,18 +123,10 @@ fn master(text: &str) -> Result<Master, String> {
 }
 
 /// Returns `spec.api` for a new cluster with kubeadm.
-pub(super) fn api(endpoint: Option<&HostName>) -> Option<String> {
-    let endpoint = endpoint.map(|name| format!("endpoint: {}", json!(name.0)));
-    let [port, renew, hardened, service, kubelets, withdraw] = [
-        "port: 6443",
-        "renew: true",
-        "hardened: true",
-        "service: vip",
-        "kubeletCertificates: true",
-        "withdrawPods: true",
-    ]
-    .map(|it| Some(it.into()));
-    mapping("api", [port, endpoint, renew, hardened, service, kubelets, withdraw])
+pub(super) fn api(endpoint: Option<&HostName>) -> String {
+    let endpoint = endpoint.map(|name| format!(", endpoint: {}", json!(name.0))).unwrap_or_default();
+    let features = "renew: true, hardened: true, service: vip, kubeletCertificates: true, withdrawPods: true";
+    format!("api: {{ port: 6443{endpoint}, {features} }}")
 }
 
 /// Returns a YAML list of quoted texts.
@@ -167,7 +159,7 @@ impl Site {
         }
         lines.push("peerSync: true   # a master that was off fetches newer generations from its peers".into());
         if kubernetes {
-            lines.extend(api(self.api_endpoint.as_ref()));
+            lines.push(api(self.api_endpoint.as_ref()));
             lines.push(format!("health: [{}]", super::API_PROBE));
         }
         let is_default = kubernetes && self.pods.is_empty() && self.hosts.first().is_some_and(IpAddr::is_ipv4);
@@ -226,8 +218,7 @@ impl Site {
         let lacks = |vip: &&Address| addresses.iter().all(|own| own.ip.is_ipv4() != vip.ip.is_ipv4());
         if let Some(vip) = self.vip.iter().find(lacks) {
             let advice = format!("write '--master {name},{},ADDRESS,{}'", addresses[0].ip, ports[0]);
-            return Err(anyhow!("{name} has no address in the subnet of the VIP {}; {advice}", vip.ip))
-                .context(Exit::Invalid);
+            bail_as!(Invalid, "{name} has no address in the subnet of the VIP {}; {advice}", vip.ip);
         }
         let further = addresses[1..].iter().map(|own| Ok(format!("{}/{}", own.ip, self.prefix(own.ip)?)));
         let further = entry("addresses", further.collect::<Result<Vec<_>>>()?);
@@ -244,10 +235,10 @@ impl Site {
         let Some((first, prefix)) = typed.next() else { return Ok(None) };
         match typed.find(|(_, other)| *other != prefix) {
             None => Ok(Some(prefix)),
-            Some((second, other)) => Err(anyhow!(
+            Some((second, other)) => bail_as!(
+                Usage,
                 "{first}/{prefix} and {second}/{other} differ in prefix length; give --vip and --master that of their subnet"
-            ))
-            .context(Exit::Usage),
+            ),
         }
     }
 

@@ -1,6 +1,6 @@
 //! `quorate report`: the debug bundle, one tar archive that only its maker can read.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use jiff::Timestamp;
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -8,9 +8,8 @@ use quorate_base::paths::Paths;
 use quorate_base::{out, sanitize, sayln, warnln};
 use quorate_master::runtime;
 use quorate_master::support_bundle::{Entry, gather, journal, units};
-use std::fs::{File, OpenOptions};
+use quorate_workstation::bail_as;
 use std::io::{IsTerminal, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -60,14 +59,12 @@ pub fn run(args: &ReportArgs) -> Result<Exit> {
         if std::io::stderr().is_terminal() {
             warnln!("collecting unit states and the plan; this takes up to {} s", PATIENCE.as_secs());
         }
-        let runtime = runtime::start()?;
-        entries.extend(runtime.block_on(async { [units::units().await, plan(&paths).await] }));
+        entries.extend(runtime::start()?.block_on(async { [units::units().await, plan(&paths).await] }));
     }
     let output = args.output.clone().unwrap_or_else(|| name(now));
     let piped = output == Path::new("-");
     if piped && std::io::stdout().is_terminal() {
-        return Err(anyhow!("standard output is a terminal; add '> FILE', or name the file with --output"))
-            .context(Exit::Usage);
+        bail_as!(Usage, "standard output is a terminal; add '> FILE', or name the file with --output");
     }
     match piped {
         true => out::raw(&pack(Vec::new(), &entries, now)?),
@@ -105,9 +102,7 @@ pub(super) fn file_name(host: &str, now: Timestamp) -> PathBuf {
 }
 
 fn write(output: &Path, entries: &[Entry], now: Timestamp) -> Result<()> {
-    // Never over an existing file: the name may be a link that another user made.
-    let file: File = OpenOptions::new().write(true).create_new(true).mode(0o600).open(output)?;
-    Ok(pack(file, entries, now)?.sync_all()?)
+    Ok(pack(super::create_private(output)?, entries, now)?.sync_all()?)
 }
 
 fn pack<W: Write>(out: W, entries: &[Entry], now: Timestamp) -> Result<W> {

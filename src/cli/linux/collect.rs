@@ -5,7 +5,6 @@ use super::narrate::Narrator;
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::message::Message;
-use quorate_base::paths::Paths;
 use quorate_master::intake::source::collect;
 use quorate_master::intake::source::collect::{Collected, Outcome};
 use quorate_master::status::human::Tone;
@@ -22,9 +21,8 @@ pub struct CollectArgs {
     /// Longest time to retry the first download while the server does not answer: 90s, 5m
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = crate::cli::duration)]
     wait: Duration,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: std::path::PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 /// From where to collect.
@@ -41,7 +39,7 @@ enum Carrier {
 /// # Errors
 /// When a copy cannot be written.
 pub fn run(args: &CollectArgs) -> Result<Exit> {
-    let paths = Paths::below(&args.root);
+    let paths = args.root.paths();
     let wanted = |carrier| args.carriers.is_empty() || args.carriers.contains(&carrier);
     let mut narrator = Narrator::new(args.wait.saturating_add(https::DEADLINE));
     let mut collected = Vec::new();

@@ -4,7 +4,6 @@
 
 use anyhow::{Context, Result};
 use quorate_master::reconcile::trial::{Asked, TrialDecision};
-use std::io::{BufRead, IsTerminal};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
@@ -29,12 +28,12 @@ pub fn listen() -> Result<Confirmation> {
     let (hurry, impatient) = oneshot::channel();
     signals(tell.clone(), hurry)?;
     // Both: a question needs a reader and an answer.
-    let terminal = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
+    let terminal = quorate_workstation::consent::has_terminal();
     if terminal {
         // A thread of its own: reading a line cannot be given up, and ends with the process.
         std::thread::spawn(move || {
             let mut line = String::new();
-            let read = std::io::stdin().lock().read_line(&mut line);
+            let read = std::io::stdin().read_line(&mut line);
             // The receiver is gone once the trial is over.
             let _ = tell.send(meaning(read.is_ok_and(|bytes| bytes > 0), &line));
         });

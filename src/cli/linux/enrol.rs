@@ -1,13 +1,12 @@
 //! `quorate enrol`: the request for certificates that this host shows, for `quorate pki sign`.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::Result;
 use quorate_base::exit::Exit;
-use quorate_base::paths::Paths;
 use quorate_base::{sanitize, sayln, warnln};
 use quorate_master::pki::request;
+use quorate_workstation::bail_as;
 use quorate_workstation::files::input;
 use serde_json::json;
-use std::path::PathBuf;
 
 /// Arguments of `quorate enrol`.
 #[derive(Debug, clap::Args)]
@@ -15,9 +14,8 @@ pub struct EnrolArgs {
     /// Report as JSON
     #[arg(long)]
     json: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 /// Prints the request to standard output, and its fingerprint beside it: `ssh m1 quorate enrol >m1.csr` keeps the one
@@ -26,12 +24,11 @@ pub struct EnrolArgs {
 /// # Errors
 /// When this host asks for nothing.
 pub fn run(args: &EnrolArgs) -> Result<Exit> {
-    let paths = Paths::below(&args.root);
-    let Some((file, request, text)) = request(&paths) else {
-        return Err(anyhow!(
+    let Some((file, request, text)) = request(&args.root.paths()) else {
+        bail_as!(
+            Refused,
             "this host has no certificate request: it has a certificate, or no manifest yet; see 'quorate status'"
-        ))
-        .context(Exit::Refused);
+        );
     };
     let fingerprint = request.fingerprint().to_string();
     if args.json {
@@ -40,13 +37,8 @@ pub fn run(args: &EnrolArgs) -> Result<Exit> {
         return Ok(Exit::Fine);
     }
     sayln!("{}", text.trim_end());
-    warnln!(
-        "{} asks for a certificate; the fingerprint of its key is {fingerprint}",
-        sanitize::sentence(&request.name)
-    );
-    warnln!(
-        "on the workstation: quorate pki sign {}.csr --fingerprint {fingerprint}",
-        sanitize::sentence(&request.name)
-    );
+    let name = sanitize::sentence(&request.name);
+    warnln!("{name} asks for a certificate; the fingerprint of its key is {fingerprint}");
+    warnln!("on the workstation: quorate pki sign {name}.csr --fingerprint {fingerprint}");
     Ok(Exit::Fine)
 }

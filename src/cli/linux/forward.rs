@@ -19,9 +19,7 @@ use quorate_workstation::workers::health::Health;
 use quorate_workstation::{masters, remote};
 use serde_json::{Map, json};
 use std::cell::{Cell, OnceCell};
-use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
@@ -86,9 +84,8 @@ impl Targets {
             return Ok(Some(vec![masters::one(&file, &login, name)?]));
         }
         let listing = masters::listing(&file, &login, &[])?;
-        Ok(Some(
-            self.listing.get_or_init(|| listing.into()).manifest.voters.iter().map(|master| login.to(master)).collect(),
-        ))
+        let listing = self.listing.get_or_init(|| listing.into());
+        Ok(Some(listing.manifest.voters.iter().map(|master| login.to(master)).collect()))
     }
 
     /// Returns the cluster for the work on workers, if [`Targets::masters`] has chosen any: all of them, or the one named.
@@ -250,9 +247,8 @@ pub(super) fn report(masters: &[Connection], output: Option<&Path>) -> Exit {
             out::raw(&archive);
             return Ok(());
         }
-        let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
-        file.and_then(|mut file| file.write_all(&archive))
-            .with_context(|| format!("cannot write '{}'", sanitize::path(&path)))?;
+        let written = super::create_private(&path).and_then(|mut file| file.write_all(&archive));
+        written.with_context(|| format!("cannot write '{}'", sanitize::path(&path)))?;
         sayln!("{}  {}", master.name, sanitize::path(&path));
         Ok(())
     };

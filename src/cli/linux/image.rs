@@ -5,7 +5,6 @@ use super::narrate::Narrator;
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::message::Message;
-use quorate_base::paths::Paths;
 use quorate_base::sayln;
 use quorate_master::intake::in_force;
 use quorate_master::status::human::Tone;
@@ -21,9 +20,8 @@ use std::time::Duration;
 pub struct ImageArgs {
     #[command(subcommand)]
     act: Act,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 done, nothing to do, or not possible now, which 'quorate status' shows; 1 its state file cannot be \
@@ -56,11 +54,11 @@ enum Act {
 /// The manifests cannot be judged, or the account of this act cannot be written.
 pub fn run(args: &ImageArgs) -> Result<Exit> {
     let fetch_within = match &args.act {
-        Act::CheckRollback { program } => return rollback::check(&args.root, program),
+        Act::CheckRollback { program } => return rollback::check(&args.root.directory, program),
         Act::Fetch { wait } => Some(*wait),
         Act::Install => None,
     };
-    let paths = Paths::below(&args.root);
+    let paths = args.root.paths();
     let in_force = in_force(&paths).context(Exit::Failed)?;
     let Some(image) = in_force.as_ref().and_then(|in_force| in_force.manifest.get().image.as_ref()) else {
         sayln!("no manifest with 'image' is in force");

@@ -13,7 +13,6 @@ use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// Arguments of `quorate maintenance`.
@@ -21,9 +20,8 @@ use std::time::Duration;
 pub struct MaintenanceArgs {
     #[command(subcommand)]
     act: Act,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
     #[command(flatten)]
     on: super::on::On,
 }
@@ -55,9 +53,8 @@ pub fn run(args: &MaintenanceArgs) -> Result<Exit> {
     if let Some(exit) = args.on.forward(super::on::no_input)? {
         return Ok(exit);
     }
-    let runtime = runtime::start()?;
-    let paths = Paths::below(&args.root);
-    runtime.block_on(async {
+    let paths = args.root.paths();
+    runtime::start()?.block_on(async {
         match &args.act {
             Act::Begin { wait, reason } => begin(&paths, *wait, reason).await,
             Act::End => end(&paths).await,
@@ -99,11 +96,7 @@ async fn end(paths: &Paths) -> Result<Exit> {
 
 /// A run that waits already sees the note come or go.
 async fn queue_a_run() {
-    let queued = match Bus::connect().await {
-        Ok(bus) => bus.queue(RUN_UNIT).await,
-        Err(error) => Err(error),
-    };
-    if let Err(error) = queued {
+    if let Err(error) = async { Bus::connect().await?.queue(RUN_UNIT).await }.await {
         warnln!("quorate: cannot start reconcile now; its timer does within a minute: {error}");
     }
 }

@@ -57,9 +57,9 @@ pub fn pages() -> Result<Vec<Page>> {
     command.build();
     let mut pages = Vec::new();
     verb(command, &mut pages)?;
-    pages.push(Page { name: "quorate-manifest.5".into(), content: manifest()? });
+    pages.push(Page { name: "quorate-manifest.5".into(), content: manifest().into() });
     for topic in TOPICS.iter() {
-        pages.push(Page { name: format!("quorate-{}.7", topic.name), content: explained(topic)? });
+        pages.push(Page { name: format!("quorate-{}.7", topic.name), content: explained(topic).into() });
     }
     pages.push(Page { name: "quorate-vrrpd.8".into(), content: daemon()? });
     Ok(pages)
@@ -95,7 +95,7 @@ fn daemon() -> Result<Vec<u8>> {
 }
 
 /// Returns the page of the manifest: an example, and every field as the schema has it.
-fn manifest() -> Result<Vec<u8>> {
+fn manifest() -> String {
     let mut roff = headed("quorate-manifest", "5", "the signed description of a cluster");
     roff.control("SH", ["DESCRIPTION"]);
     roff.text([roman(
@@ -113,7 +113,7 @@ fn manifest() -> Result<Vec<u8>> {
     fields("", &schema(), &mut roff);
     roff.control("SH", ["SEE ALSO"]);
     roff.text([roman("quorate-check(1), quorate-init(1), quorate-sign(1), quorate-tolerance(7), quorate-trust(7)")]);
-    written(&roff)
+    roff.render()
 }
 
 /// One entry per key, in the order of the schema; what may be left out says so in its text.
@@ -138,16 +138,10 @@ fn headed(name: &str, section: &str, title: &str) -> Roff {
     roff
 }
 
-fn written(roff: &Roff) -> Result<Vec<u8>> {
-    let mut content = Vec::new();
-    roff.to_writer(&mut content)?;
-    Ok(content)
-}
-
-fn explained(topic: &Topic) -> Result<Vec<u8>> {
+fn explained(topic: &Topic) -> String {
     let mut roff = headed(&format!("quorate-{}", topic.name), "7", topic.title());
     prose(topic.body().lines(), &mut roff);
-    written(&roff)
+    roff.render()
 }
 
 /// Lines in capitals are headings, indented ones are shown as they are.
@@ -206,7 +200,7 @@ mod tests {
 
     #[test]
     fn the_page_of_the_manifest_has_every_field_with_its_path() {
-        let page = String::from_utf8(manifest().unwrap()).unwrap();
+        let page = manifest();
         for field in ["metadata.generation", "spec.vip.addresses", "spec.masters[].identity.mac", "spec.etcd.phase"] {
             assert!(page.contains(&format!(".TP\n\\fB{field}\\fR\n")), "{field}: {page}");
         }
@@ -215,7 +209,7 @@ mod tests {
     #[test]
     fn a_topic_keeps_its_headings_and_its_examples() {
         let text = "Title\n\nTHE FIRST\n\nWords.\n\n    an example\n\nMore words.\n";
-        let page = String::from_utf8(explained(&Topic { name: "x", text }).unwrap()).unwrap();
+        let page = explained(&Topic { name: "x", text });
         let lines: Vec<&str> = page.lines().skip_while(|line| !line.contains("FIRST")).collect();
         let expected =
             [".SH \"THE FIRST\"", ".PP", "Words.", ".PP", ".nf", "    an example", ".PP", ".fi", "More words."];

@@ -18,7 +18,7 @@ use quorate_model::protocol::{Consent, Progress};
 use quorate_system::systemd::bus::Bus;
 use quorate_workstation::files::input;
 use quorate_workstation::remote::ssh::Connection;
-use quorate_workstation::{exit, masters, remote};
+use quorate_workstation::{bail_as, exit, masters, remote};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -77,7 +77,16 @@ pub fn run(args: &MigrateArgs) -> Result<Exit> {
     if args.all && !args.back && progress(args)?.iter().all(|(_, progress)| progress.touched().is_none()) {
         preflight::before_migration(&args.manifest, &args.without, &args.login)?;
     }
-    migrate(args)
+    exit::retry(args.wait, || if args.all { on_all(args) } else { here(args) })?;
+    let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
+    match (args.all && !args.dry_run, args.back) {
+        (true, false) => {
+            sayln!("quorate runs all masters. To finish, run 'quorate migrate --all --finish --key KEY{without}'.")
+        }
+        (true, true) => sayln!("The former software runs all masters."),
+        (false, _) => {}
+    }
+    Ok(Exit::Fine)
 }
 
 /// Returns the masters that are not lost.
@@ -114,19 +123,6 @@ fn consent(args: &MigrateArgs) -> Consent {
     Consent { without: args.without.iter().cloned().collect(), accepted: args.accept.iter().cloned().collect() }
 }
 
-fn migrate(args: &MigrateArgs) -> Result<Exit> {
-    exit::retry(args.wait, || if args.all { on_all(args) } else { here(args) })?;
-    let without: String = args.without.iter().map(|name| format!(" --without {name}")).collect();
-    match (args.all && !args.dry_run, args.back) {
-        (true, false) => {
-            sayln!("quorate runs all masters. To finish, run 'quorate migrate --all --finish --key KEY{without}'.")
-        }
-        (true, true) => sayln!("The former software runs all masters."),
-        (false, _) => {}
-    }
-    Ok(Exit::Fine)
-}
-
 /// Lets each master go as far as it can.
 fn on_all(args: &MigrateArgs) -> Result<()> {
     let mut waits = Ok(());
@@ -148,18 +144,16 @@ async fn here(args: &MigrateArgs) -> Result<()> {
     let (member, name) = (desired.etcd(), &desired.me().name);
     let lock = quorate_system::run_lock::take(&paths.run().join("migrate.lock"), Duration::ZERO, |_| {}).await;
     if matches!(lock, Err(quorate_system::run_lock::LockError::Held { .. })) {
-        return Err(anyhow!("another 'quorate migrate' runs on this master").context(Exit::Waiting));
+        bail_as!(Waiting, "another 'quorate migrate' runs on this master");
     }
     let _lock = lock.context(Exit::Failed)?;
     let direction = if args.back { Direction::Back } else { Direction::Forward };
     let consent = consent(args);
     let run = Run::open(&paths, desired.manifest(), &member, direction, &consent).await.map_err(with_exit_code)?;
     let mut tell = |line: &str| sayln!("{name}  {line}");
-    run.check()
-        .await
-        .map_err(with_exit_code)?
-        .iter()
-        .for_each(|note| tell(&format!("note      {}", quorate_base::sanitize::sentence(note))));
+    for note in run.check().await.map_err(with_exit_code)? {
+        tell(&format!("note      {}", quorate_base::sanitize::sentence(&note)));
+    }
     if args.dry_run {
         return run.outline().map(|lines| lines.iter().for_each(|line| tell(line))).map_err(with_exit_code);
     }

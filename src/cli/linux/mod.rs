@@ -33,6 +33,11 @@ pub mod kubernetes;
 
 use anyhow::Result;
 use quorate_base::exit::Exit;
+use quorate_base::paths::Paths;
+use quorate_base::{out, sayln};
+use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Verb {
@@ -103,4 +108,33 @@ impl Verb {
             Self::Varlink(args) => varlink::run(&args),
         }
     }
+}
+
+/// The hidden option `--root`.
+#[derive(Debug, clap::Args)]
+pub struct Root {
+    /// Use the files below this directory in place of '/'
+    #[arg(id = "root", long = "root", value_name = "DIR", default_value = "/", hide = true, global = true)]
+    directory: PathBuf,
+}
+
+impl Root {
+    fn paths(&self) -> Paths {
+        Paths::below(&self.directory)
+    }
+}
+
+/// Prints `document` with `--json`, and otherwise `line`.
+fn answer(json: bool, document: impl FnOnce() -> serde_json::Value, line: &str) -> Exit {
+    if json {
+        out::json(&document())
+    } else {
+        sayln!("{line}")
+    }
+    Exit::Fine
+}
+
+/// Creates a file for this user alone. Never over an existing file: the name may be a link that another user made.
+fn create_private(path: &Path) -> std::io::Result<File> {
+    File::options().write(true).create_new(true).mode(0o600).open(path)
 }

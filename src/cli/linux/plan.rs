@@ -4,7 +4,6 @@ use super::status::paint;
 use crate::cli::wrap::fitted;
 use anyhow::{Context, Result, bail};
 use quorate_base::exit::Exit;
-use quorate_base::paths::Paths;
 use quorate_base::{sanitize, say, sayln};
 use quorate_master::intake::source::Where;
 use quorate_master::reconcile::dry_run::{exit_of, story};
@@ -29,9 +28,8 @@ pub struct PlanArgs {
     /// version differs
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "candidate"])]
     replay: Option<PathBuf>,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
     #[command(flatten)]
     on: super::on::On,
 }
@@ -57,7 +55,7 @@ pub fn run(args: &PlanArgs) -> Result<Exit> {
         }
         None => Where::Host,
     };
-    let story = runtime.block_on(story(&Paths::below(&args.root), place))?;
+    let story = runtime.block_on(story(&args.root.paths(), place))?;
     let exit = exit_of(&story);
     if args.json {
         input::print_json(&story::in_json(&story, &exit.to_string()));

@@ -2,7 +2,7 @@
 
 use super::turn::{exit_of, in_words};
 use crate::cli::duration;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::journal::chain;
 use quorate_base::paths::Paths;
@@ -13,9 +13,9 @@ use quorate_master::reconcile::observe;
 use quorate_master::runtime;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::systemd::bus::Bus;
-use quorate_workstation::reboot;
 use quorate_workstation::workers::Workers;
-use std::path::{Path, PathBuf};
+use quorate_workstation::{bail_as, reboot};
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -43,9 +43,8 @@ pub struct RebootArgs {
     skip: Vec<quorate_base::ident::NodeName>,
     #[command(flatten)]
     roll: crate::cli::cluster::RollArgs,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
     #[command(flatten)]
     targets: super::forward::Targets,
 }
@@ -62,7 +61,7 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
         let (cluster, options) =
             (args.targets.workers(args.wait).filter(|_| !args.force), args.roll.options(&args.skip));
         if let Some(name) = args.skip.first().filter(|_| cluster.is_none()) {
-            return Err(anyhow!("--skip: the manifest has no worker '{name}'")).context(Exit::Usage);
+            bail_as!(Usage, "--skip: the manifest has no worker '{name}'");
         }
         let workers = cluster.as_ref().map(|(cluster, _)| Workers::of(cluster, &options)).transpose()?;
         let workers = workers.map(|it| it.patient(reboot::BACK_WITHIN));
@@ -70,15 +69,13 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
         let politely = (!args.force).then_some((args.wait, args.reason.as_str()));
         return reboot::steps(&masters, politely, workers)?.run(args.dry_run).map(|()| Exit::Fine);
     }
-    let runtime = runtime::start()?;
-    runtime.block_on(async {
+    runtime::start()?.block_on(async {
         if args.force {
             return force(args).await;
         }
-        let absence = observe::absence(&Paths::below(&args.root)).await.map_err(with_exit_code)?;
-        is_running(args)?;
+        let absence = observe::absence(&args.root.paths()).await.map_err(with_exit_code)?;
         // Before the turn is taken: a host that cannot be rebooted does not keep the others.
-        let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
+        let bus = running_system(args).await?;
         let mut tell = |what: &str| sayln!("{what}");
         let until = Instant::now() + args.wait;
         loop {
@@ -105,17 +102,16 @@ pub fn run(args: &RebootArgs) -> Result<Exit> {
     })
 }
 
-fn is_running(args: &RebootArgs) -> Result<()> {
-    if args.root.as_path() == Path::new("/") {
-        return Ok(());
+async fn running_system(args: &RebootArgs) -> Result<Bus> {
+    if args.root.directory != Path::new("/") {
+        bail_as!(Usage, "the system below '{}' is not the one that runs here", args.root.directory.display());
     }
-    Err(anyhow!("the system below '{}' is not the one that runs here", args.root.display())).context(Exit::Usage)
+    Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)
 }
 
 /// Reboots past the inhibitors. The hand-over still runs, and takes the lock if it is free.
 async fn force(args: &RebootArgs) -> Result<Exit> {
-    is_running(args)?;
-    let bus = Bus::connect().await.context("cannot reboot this host").context(Exit::Failed)?;
+    let bus = running_system(args).await?;
     let began = force::reboot(&Paths::default(), bus.reboot_past_inhibitors()).await;
     match began.context(Exit::Failed)? {
         Ok(()) => sayln!("rebooting without waiting for the reboot lock"),

@@ -21,9 +21,8 @@ pub struct ReceiveArgs {
     /// Fence the live cluster that the delivery discards, and store nothing
     #[arg(long, conflicts_with = "check")]
     fence: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: std::path::PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 /// Reads a delivery from standard input, and prints the receipt.
@@ -36,6 +35,6 @@ pub fn run(args: &ReceiveArgs) -> Result<Exit> {
         (true, false) => Purpose::Check,
         (false, false) => Purpose::Store,
     };
-    out::json(&receive(&args.root, &delivery, purpose)?);
+    out::json(&receive(&args.root.directory, &delivery, purpose)?);
     Ok(Exit::Fine)
 }

@@ -7,7 +7,6 @@ use quorate_base::code::Code;
 use quorate_base::exit::Exit;
 use quorate_base::message::Message;
 use quorate_base::out;
-use quorate_base::paths::Paths;
 use quorate_master::intake::{Class, Intake};
 use quorate_master::reconcile::attempt::{Ended, News, Try};
 use quorate_master::reconcile::exit::{classes, exit_of_phase, exit_of_refused};
@@ -42,9 +41,8 @@ pub struct ReconcileArgs {
     /// Print the status document at the end
     #[arg(long)]
     json: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 /// The shortest try in which anything can be seen, and the longest that the run waiting behind it puts up with.
@@ -65,7 +63,7 @@ pub fn run(args: &ReconcileArgs) -> Result<Exit> {
     let runtime = runtime::start()?;
     let mut wanted_image = None;
     let finished = runtime.block_on(async {
-        let (paths, patience) = (Paths::below(&args.root), args.wait);
+        let (paths, patience) = (args.root.paths(), args.wait);
         let mut options = Options { paths, patience, trial: None, at_boot: args.at_boot };
         let mut impatient = None;
         if let Some((limit, manifest)) = args.limit.zip(args.manifest.clone()) {
@@ -114,7 +112,7 @@ conclude(&mut narrator, finished);
     if !args.at_boot {
         return Ok(exit_of(&finished));
     }
-    let (paths, exit) = (Paths::below(&args.root), boot_check::exit(&boot_check::Facts::of(&finished)));
+    let (paths, exit) = (args.root.paths(), boot_check::exit(&boot_check::Facts::of(&finished)));
     if matches!(exit, Exit::Fine | Exit::Waiting) && quorate_master::update::here::may_be_left(&paths) {
         let runs = quorate_master::intake::trust_files::image_version(&paths).ok().flatten();
         let check = || -> Result<()> {
@@ -247,8 +245,5 @@ fn exit_of(finished: &Finished) -> Exit {
         Some(Ended::NotAccepted(refused)) => return exit_of_refused(classes(refused)).unwrap_or(Exit::Refused),
         Some(Ended::Kept) | None => {}
     }
-    if let Some(exit) = exit_of_refused(classes(&finished.refused)) {
-        return exit;
-    }
-    exit_of_phase(finished.status.phase)
+    exit_of_refused(classes(&finished.refused)).unwrap_or_else(|| exit_of_phase(finished.status.phase))
 }

@@ -15,7 +15,6 @@ use quorate_master::status::document;
 use quorate_model::quorum::membership::Safety;
 use quorate_model::reboot_lock::LockState;
 use quorate_system::systemd::bus::Bus;
-use std::path::PathBuf;
 
 /// Arguments of `quorate turn`.
 #[derive(Debug, clap::Args)]
@@ -26,9 +25,8 @@ pub struct TurnArgs {
     /// Print JSON
     #[arg(long)]
     json: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
     #[command(flatten)]
     on: super::on::On,
 }
@@ -67,9 +65,8 @@ pub fn run(args: &TurnArgs) -> Result<Exit> {
     if let Some(exit) = args.on.forward(super::on::no_input)? {
         return Ok(exit);
     }
-    let runtime = runtime::start()?;
-    let paths = Paths::below(&args.root);
-    runtime.block_on(async {
+    let paths = args.root.paths();
+    runtime::start()?.block_on(async {
         match &args.act {
             None => show(&paths, args.json).await,
             Some(Act::Release { name, .. }) => release(&paths, name).await,
@@ -101,21 +98,15 @@ pub(super) fn in_words(ruling: &Safety) -> String {
 
 /// Returns whether systemd takes this host down; one that cannot be asked may be doing so.
 pub(super) async fn is_stopping() -> bool {
-    match Bus::connect().await {
-        Ok(bus) => bus.is_stopping().await.unwrap_or(true),
-        Err(_) => true,
-    }
+    let Ok(bus) = Bus::connect().await else { return true };
+    bus.is_stopping().await.unwrap_or(true)
 }
 
-/// Returns the JSON form, for who answers with it elsewhere.
+/// Returns what the verb shows, also for who answers with it elsewhere.
 ///
 /// # Errors
 /// This host is no master, or etcd does not answer.
-pub(super) async fn as_json(paths: &Paths) -> Result<serde_json::Value> {
-    Ok(serde_json::json!(account(paths).await?))
-}
-
-async fn account(paths: &Paths) -> Result<TurnAccount> {
+pub(super) async fn account(paths: &Paths) -> Result<TurnAccount> {
     let absence = observe::absence(paths).await.map_err(with_exit_code)?;
     let status = document::read(&paths.status()).ok();
     absence.account(status.as_ref(), is_stopping().await).await.map_err(with_exit_code)
@@ -127,14 +118,9 @@ async fn show(paths: &Paths, json: bool) -> Result<Exit> {
         out::json(&account);
     } else {
         tell(&account);
-        match Bus::connect().await {
-            Ok(bus) => match bus.shutdown_blocks().await {
-                Ok(blocks) => {
-                    blocks.iter().for_each(|why| sayln!("a shutdown of {} is held back: {why}", account.host))
-                }
-                Err(error) => sayln!("{}", chain(&error)),
-            },
-            Err(error) => sayln!("{}", chain(&error)),
+        match async { anyhow::Ok(Bus::connect().await?.shutdown_blocks().await?) }.await {
+            Ok(blocks) => blocks.iter().for_each(|why| sayln!("a shutdown of {} is held back: {why}", account.host)),
+            Err(error) => sayln!("{}", chain(&*error)),
         }
     }
     Ok(exit_of(&account.may_go))

@@ -14,20 +14,17 @@ use quorate_base::paths::Paths;
 use quorate_master::reconcile::{dry_run, live_status};
 use quorate_master::runtime;
 use serde::Serialize;
-use serde_json::Value;
-use std::future::Future;
+use serde_json::{Value, json};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
 use zlink::tokio::unix::Stream;
 use zlink::{ReadyListener, Server, introspect, service};
 
 /// Arguments of `quorate varlink`.
 #[derive(Debug, clap::Args)]
 pub struct VarlinkArgs {
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 /// Answers the calls of one client, which systemd passes as standard input, until it goes.
@@ -37,10 +34,9 @@ pub struct VarlinkArgs {
 pub fn run(args: &VarlinkArgs) -> Result<Exit> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned().context("cannot use standard input")?;
     let client = getsockopt(&socket, PeerCredentials).context("standard input is not a socket").context(Exit::Usage)?;
-    let runtime = runtime::start()?;
-    runtime.block_on(async {
+    runtime::start()?.block_on(async {
         let stream = Stream::try_from(UnixStream::from(socket)).context("standard input is not a socket")?;
-        let host = Host { paths: Paths::below(&args.root), is_root: client.uid() == 0 };
+        let host = Host { paths: args.root.paths(), is_root: client.uid() == 0 };
         // A client that goes away or sends rubbish is no failure of this host.
         if let Err(error) = Server::new(ReadyListener::new(stream), host).run().await {
             tracing::info!("a Varlink connection ended: {}", chain(&error));
@@ -107,9 +103,8 @@ impl Host {
     /// Returns what 'quorate status --json' prints; its form is that of 'quorate schema status'.
     #[zlink(interface = "io.quorate.Status")]
     async fn get_status(&self) -> Result<Document, NoStatus> {
-        document(live_status::as_json(&self.paths, live_status::Reader::of(self.is_root)))
-            .await
-            .map_err(|why| NoStatus::Unknown { why })
+        let status = live_status::as_json(&self.paths, live_status::Reader::of(self.is_root)).await;
+        document(status).map_err(|why| NoStatus::Unknown { why })
     }
 
     /// Returns what 'quorate plan --json' prints; its form is that of 'quorate schema plan'.
@@ -118,7 +113,7 @@ impl Host {
         if !self.is_root {
             return Err(NoPlan::RootOnly);
         }
-        document(dry_run::as_json(&self.paths)).await.map_err(|why| NoPlan::Unknown { why })
+        document(dry_run::as_json(&self.paths).await).map_err(|why| NoPlan::Unknown { why })
     }
 
     /// Returns what 'quorate turn --json' prints: who is away on purpose, and whether this master may go.
@@ -127,10 +122,10 @@ impl Host {
         if !self.is_root {
             return Err(NoTurn::RootOnly);
         }
-        document(turn::as_json(&self.paths)).await.map_err(|why| NoTurn::Unknown { why })
+        document(turn::account(&self.paths).await).map_err(|why| NoTurn::Unknown { why })
     }
 }
 
-async fn document(asked: impl Future<Output = Result<Value>>) -> Result<Document, String> {
-    asked.await.map(|document| Document { document }).map_err(|error| chain(&*error))
+fn document(answer: Result<impl Serialize>) -> Result<Document, String> {
+    answer.map(|answer| Document { document: json!(answer) }).map_err(|error| chain(&*error))
 }

@@ -7,6 +7,7 @@ use super::status::paint;
 use super::terminal::{self, Terminal};
 use crate::cli::wrap::wrapped;
 use anyhow::{Context, Result};
+use futures_util::future::{FutureExt, select_all};
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use quorate_base::clock::now;
@@ -33,6 +34,7 @@ const REPEAT_AFTER: u32 = 12;
 const CHANGES_KEPT: usize = 8;
 
 /// The reason why the next frame is drawn, or none is.
+#[derive(Clone, Copy)]
 enum Next {
     Draw,
     Suspend,
@@ -116,36 +118,19 @@ async fn pressed(keys: &mut Option<Receiver<u8>>) -> u8 {
 }
 
 /// The signals that a terminal and a supervisor send.
-struct Signals {
-    ending: [tokio::signal::unix::Signal; 4],
-    suspend: tokio::signal::unix::Signal,
-    resized: tokio::signal::unix::Signal,
-}
+struct Signals(Vec<(tokio::signal::unix::Signal, Next)>);
 
 impl Signals {
     fn listen() -> io::Result<Self> {
-        Ok(Self {
-            ending: [
-                signal(SignalKind::interrupt())?,
-                signal(SignalKind::terminate())?,
-                signal(SignalKind::hangup())?,
-                signal(SignalKind::quit())?,
-            ],
-            suspend: signal(SignalKind::from_raw(Signal::SIGTSTP as i32))?,
-            resized: signal(SignalKind::window_change())?,
-        })
+        let ending = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT].map(|kind| (kind, Next::End));
+        let all = ending.into_iter().chain([(Signal::SIGTSTP, Next::Suspend), (Signal::SIGWINCH, Next::Draw)]);
+        let listen = |(kind, next)| Ok((signal(SignalKind::from_raw(kind as i32))?, next));
+        all.map(listen).collect::<io::Result<_>>().map(Self)
     }
 
     async fn next(&mut self) -> Next {
-        let [interrupt, terminate, hangup, quit] = &mut self.ending;
-        tokio::select! {
-            _ = interrupt.recv() => Next::End,
-            _ = terminate.recv() => Next::End,
-            _ = hangup.recv() => Next::End,
-            _ = quit.recv() => Next::End,
-            _ = self.suspend.recv() => Next::Suspend,
-            _ = self.resized.recv() => Next::Draw,
-        }
+        let received = self.0.iter_mut().map(|(signal, next)| signal.recv().map(|_| *next).boxed_local());
+        select_all(received).await.0
     }
 }
 
@@ -196,17 +181,12 @@ impl View {
 
     /// Returns the screen of the last document; a document that cannot be read does not hide what was seen before.
     fn screen(&self, now: Timestamp, paint: Paint) -> String {
-        self.drawn(paint, |status| human::render(status, now, paint))
+        self.drawn(now, paint, human::render)
     }
 
-    /// Returns the same for a window that is too low for it: what to do stands above what is only good to know.
-    fn urgent(&self, now: Timestamp, paint: Paint) -> String {
-        self.drawn(paint, |status| human::render_urgent(status, now, paint))
-    }
-
-    fn drawn(&self, paint: Paint, draw: impl Fn(&Status) -> String) -> String {
+    fn drawn(&self, now: Timestamp, paint: Paint, render: fn(&Status, Timestamp, Paint) -> String) -> String {
         let fault = self.fault.as_ref().map(|fault| format!("{}  {fault}\n\n", paint.tone(Tone::Bad, "unreadable")));
-        let screen = self.last.as_ref().map(|(status, _)| draw(status));
+        let screen = self.last.as_ref().map(|(status, _)| render(status, now, paint));
         self.header.clone() + &fault.unwrap_or_default() + &screen.unwrap_or_default()
     }
 }
@@ -230,7 +210,8 @@ fn frame(view: &View, now: Timestamp, (columns, rows): Size, paint: Paint, ends:
     let lines = |screen: &str| -> Vec<String> { wrapped(screen, columns.max(1)).lines().map(str::to_owned).collect() };
     let mut above = lines(&view.screen(now, paint));
     if above.len() > room {
-        above = lines(&view.urgent(now, paint));
+        // In a window that is too low, what to do stands above what is only good to know.
+        above = lines(&view.drawn(now, paint, human::render_urgent));
     }
     if above.len() > room {
         let hidden = above.len() + 1 - room.max(1);

@@ -9,8 +9,8 @@ use quorate_model::pki::request::Request;
 use quorate_workstation::ca::enrolled::{certify, say_where_to, share};
 use quorate_workstation::ca::issuer::Issuer;
 use quorate_workstation::files::input;
+use quorate_workstation::{bail_as, consent};
 use serde_json::json;
-use std::io::{BufRead, IsTerminal};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `quorate pki sign`.
@@ -45,8 +45,7 @@ pub(super) struct SignArgs {
 /// # Errors
 /// When a file cannot be used, or a request is refused.
 pub(super) fn run(args: &SignArgs) -> Result<Exit> {
-    let (_, parsed) = input::manifest(&args.manifest)?;
-    let manifest = match parsed {
+    let manifest = match input::manifest(&args.manifest)?.1 {
         Ok(parsed) => parsed.manifest,
         Err(findings) => return Ok(input::refuse(&findings, args.json)),
     };
@@ -66,14 +65,10 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
     {
         verdict = grant(&manifest, &requests, &known);
     }
-    let masters = match verdict {
-        Ok(masters) => masters,
-        Err(refusals) => {
-            let told = refusals.iter().filter_map(|(at, refusal)| Some(refused(args.requests.get(*at)?, refusal)));
-            let told: Vec<String> = told.map(|error| error.to_string()).collect();
-            return Err(anyhow!("{}", told.join("\n"))).context(Exit::Refused);
-        }
-    };
+    let masters = verdict.or_else(|refusals| {
+        let told = refusals.iter().filter_map(|(at, refusal)| Some(refused(args.requests.get(*at)?, refusal)));
+        bail_as!(Refused, "{}", told.map(|error| error.to_string()).collect::<Vec<_>>().join("\n"))
+    })?;
     let mut rows = Vec::new();
     for (master, request) in masters.iter().zip(&requests) {
         let certificates = certify(&desk, &manifest, master, &request.keys)?;
@@ -89,8 +84,7 @@ pub(super) fn run(args: &SignArgs) -> Result<Exit> {
         let fingerprint = request.fingerprint().to_string();
         rows.push(json!({ "master": master.name, "fingerprint": fingerprint, "notAfter": ends }));
     }
-    let shared = share(&desk, &manifest)?;
-    match shared {
+    match share(&desk, &manifest)? {
         Some(shared) if args.json => input::print_json(&json!({ "ca": desk.ca, "signed": rows, "shared": shared })),
         Some(shared) => say_where_to(&shared, false),
         None => {}
@@ -109,14 +103,11 @@ fn ask(refusals: &[(usize, Refusal)], known: &mut Known) -> Result<bool> {
         Refusal::Fingerprint(name) => Some(name),
         _ => None,
     });
-    let Some(names) = names.collect::<Option<Vec<_>>>() else { return Ok(false) };
-    if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
-        return Ok(false);
-    }
+    let Some(names) = names.collect::<Option<Vec<_>>>().filter(|_| consent::has_terminal()) else { return Ok(false) };
     for name in names {
         warnln!("the fingerprint that {name} shows on its console, or that 'quorate enrol' prints there:");
         let mut line = String::new();
-        std::io::stdin().lock().read_line(&mut line).context("cannot read from the terminal")?;
+        std::io::stdin().read_line(&mut line).context("cannot read from the terminal")?;
         known.read.push(line);
     }
     Ok(true)

@@ -2,7 +2,8 @@
 
 use super::source::{Source, StoreArgs};
 use crate::cli::cluster::LoginArgs;
-use anyhow::{Context, Result, anyhow, bail};
+use crate::cli::linux::{answer, create_private};
+use anyhow::{Context, Result};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -14,10 +15,10 @@ use quorate_master::backup::scratch::{Scratch, Tools};
 use quorate_master::backup::sealed::{Key, SealError};
 use quorate_master::backup::{Record, context, kubernetes, newest_proven, sealed};
 use quorate_master::runtime;
+use quorate_workstation::bail_as;
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use zeroize::Zeroizing;
@@ -106,12 +107,8 @@ pub(super) fn list(args: &StoreArgs, json: bool) -> Result<Exit> {
 
 pub(super) fn fetch(args: &FetchArgs, json: bool) -> Result<Exit> {
     let (to, record) = download(args)?;
-    if json {
-        out::json(&json!({ "file": to, "record": record }));
-    } else {
-        sayln!("'{}': whole, taken by {} at {}", to.display(), record.by, record.taken_at);
-    }
-    Ok(Exit::Fine)
+    let line = format!("'{}': whole, taken by {} at {}", to.display(), record.by, record.taken_at);
+    Ok(answer(json, || json!({ "file": to, "record": record }), &line))
 }
 
 /// Copies the files of a backup out of the store, and returns the path of the encrypted snapshot.
@@ -129,12 +126,12 @@ fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
         None => chosen.is_none_or(|record| *stem > record.stem()),
     };
     if let Some(record) = unreadable.iter().rfind(|record| may_be_meant(&record.stem)) {
-        bail!(anyhow!("{record}; repair it, or choose another backup with '--name'").context(Exit::Failed));
+        bail_as!(Failed, "{record}; repair it, or choose another backup with '--name'");
     }
     let Some(record) = chosen else {
         let newest = if args.with_keys { "backup with Kubernetes' keys" } else { "proven backup" };
         let wanted = args.name.as_ref().map_or(newest.to_owned(), |name| format!("backup '{name}'"));
-        bail!(anyhow!("the store has no {wanted}; 'quorate backup list' shows what it has").context(Exit::Failed));
+        bail_as!(Failed, "the store has no {wanted}; 'quorate backup list' shows what it has");
     };
     fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let to = args.into.join(record.object_name());
@@ -163,8 +160,7 @@ fn download(args: &FetchArgs) -> Result<(PathBuf, Record)> {
 
 /// Returns a new file for this user alone.
 fn create(path: &Path) -> Result<File> {
-    let file = File::options().write(true).create_new(true).mode(0o600).open(path);
-    file.with_context(|| format!("cannot create '{}'", path.display())).context(Exit::Failed)
+    create_private(path).with_context(|| format!("cannot create '{}'", path.display())).context(Exit::Failed)
 }
 
 fn beside(file: &Path, name: &str, record: &impl serde::Serialize) -> Result<()> {
@@ -179,14 +175,14 @@ fn whole(file: &Path, record: &Record) -> Result<()> {
     if (digest, bytes) == (record.object, record.bytes) {
         return Ok(());
     }
-    let why = format!(
+    bail_as!(
+        Refused,
         "'{}' is not what its record says: {bytes} bytes with SHA-256 {digest}, not {} with {}; move it away \
          and fetch it again",
         file.display(),
         record.bytes,
         record.object
-    );
-    bail!(anyhow!(why).context(Exit::Refused))
+    )
 }
 
 /// Returns the record beside an encrypted file; none where there is none.
@@ -253,27 +249,21 @@ fn opened<W: Write>(args: &FileArgs, record: Option<&Record>, to: W) -> Result<(
     }
     let (to, written) = checked.end();
     let Some(written) = written else {
-        let why = format!("'{}' holds no whole snapshot of etcd", args.file.display());
-        bail!(anyhow!(why).context(Exit::Refused));
+        bail_as!(Refused, "'{}' holds no whole snapshot of etcd", args.file.display());
     };
-    match record {
-        Some(record) if record.snapshot != written.digest => {
-            let why = format!(
-                "'{}' holds a snapshot with SHA-256 {}, and its record says {}: it belongs to another backup",
-                args.file.display(),
-                written.digest,
-                record.snapshot
-            );
-            bail!(anyhow!(why).context(Exit::Refused))
-        }
-        _ => {
-            let keys = record.and_then(|it| it.kubernetes_keys.as_ref()).map(|keys| kubernetes::open(keys, &key));
-            let damaged =
-                "cannot decrypt 'kubernetesKeys' in the record; remove that field, and use another backup's keys";
-            let keys = keys.transpose().context(damaged).context(Exit::Refused)?;
-            Ok((to, written, Extras { keys, context: record.and_then(|it| context_of(&args.file, it, &key)) }))
-        }
+    if let Some(record) = record.filter(|record| record.snapshot != written.digest) {
+        bail_as!(
+            Refused,
+            "'{}' holds a snapshot with SHA-256 {}, and its record says {}: it belongs to another backup",
+            args.file.display(),
+            written.digest,
+            record.snapshot
+        );
     }
+    let keys = record.and_then(|it| it.kubernetes_keys.as_ref()).map(|keys| kubernetes::open(keys, &key));
+    let damaged = "cannot decrypt 'kubernetesKeys' in the record; remove that field, and use another backup's keys";
+    let keys = keys.transpose().context(damaged).context(Exit::Refused)?;
+    Ok((to, written, Extras { keys, context: record.and_then(|it| context_of(&args.file, it, &key)) }))
 }
 
 /// Prints what a manifest names it by.
@@ -322,9 +312,7 @@ fn write_decrypted(args: &DecryptArgs, record: Option<&Record>) -> Result<(Writt
     fs::create_dir_all(&args.into).map_err(durable::failed("create", &args.into)).context(Exit::Failed)?;
     let path = args.into.join(dropped::DATABASE);
     if path.exists() {
-        bail!(
-            anyhow!("'{}' exists; remove it, or name another folder with --into", path.display()).context(Exit::Failed)
-        );
+        bail_as!(Failed, "'{}' exists; remove it, or name another folder with --into", path.display());
     }
     if args.into.canonicalize()?.ancestors().any(|folder| folder.join(".git").exists()) {
         quorate_workstation::files::gitignore::add(&args.into, &[dropped::DATABASE, UNFINISHED, kubernetes::FILE])
@@ -375,15 +363,15 @@ pub(in crate::cli) fn unpack(source: &Path, identity: &Path, manifest: &Path, lo
 pub(super) fn decrypt(args: &DecryptArgs, json: bool) -> Result<Exit> {
     let (record, path) = (record_of(&args.from.file)?, args.into.join(dropped::DATABASE));
     let (written, has_keys) = write_decrypted(args, record.as_ref())?;
-    if has_keys && !json {
-        let keys = args.into.join(kubernetes::FILE);
-        sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", keys.display());
-    } else if !json {
-        sayln!("this backup has no Kubernetes keys; a cluster made by kubeadm needs those of another backup");
-    }
     if json {
         out::json(&json!({ "file": path, "bytes": written.bytes, "sha256": written.digest }));
         return Ok(Exit::Fine);
+    }
+    if has_keys {
+        let keys = args.into.join(kubernetes::FILE);
+        sayln!("'{}': Kubernetes' private keys, for 'quorate kubernetes up --keys'", keys.display());
+    } else {
+        sayln!("this backup has no Kubernetes keys; a cluster made by kubeadm needs those of another backup");
     }
     sayln!("'{}': {} bytes, sha256 {}", path.display(), written.bytes, written.digest);
     sayln!("it holds every secret of the cluster: remove it when the cluster is back");
@@ -432,8 +420,8 @@ pub(super) fn rehearse(args: &RehearseArgs, json: bool) -> Result<Exit> {
     if agrees {
         return Ok(Exit::Fine);
     }
-    bail!(
-        anyhow!("the restored data differs from the test result recorded with this backup; keep the file and use another backup")
-            .context(Exit::Refused)
+    bail_as!(
+        Refused,
+        "the restored data differs from the test result recorded with this backup; keep the file and use another backup"
     )
 }

@@ -1,7 +1,7 @@
 //! `quorate backup take`: what quorate-backup.service runs.
 
 use crate::cli::linux::on::{On, no_input};
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
@@ -14,7 +14,7 @@ use quorate_master::runtime;
 use quorate_model::manifest::identity;
 use quorate_workstation::files::input;
 use quorate_workstation::remote::cluster::Cluster;
-use quorate_workstation::{backups, masters};
+use quorate_workstation::{backups, bail_as, masters};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -64,9 +64,10 @@ pub(super) fn take(args: &TakeArgs, root: &Path, json: bool) -> Result<Exit> {
 fn copy(on: &On, json: bool) -> Result<Exit> {
     let (file, login, name) = on.site();
     if !file.exists() {
-        let why =
-            "no backup was taken: this host is no master, and this folder has no manifest; change to the site's folder";
-        return Err(anyhow!(why)).context(Exit::Failed);
+        bail_as!(
+            Failed,
+            "no backup was taken: this host is no master, and this folder has no manifest; change to the site's folder"
+        );
     }
     if json {
         out::reserve_for_json();

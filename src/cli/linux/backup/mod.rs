@@ -10,7 +10,6 @@ pub(in crate::cli) use desk::unpack;
 use anyhow::Result;
 use clap::Subcommand;
 use quorate_base::exit::Exit;
-use std::path::PathBuf;
 
 /// Arguments of `quorate backup`.
 #[derive(Debug, clap::Args)]
@@ -21,9 +20,8 @@ pub struct BackupArgs {
     /// Print JSON
     #[arg(long, global = true)]
     json: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
 }
 
 const EXIT_CODES: &str = "Exit codes: 0 done, or nothing to do; 3 the backup fails verification; 8 it could not be taken, \
@@ -55,8 +53,8 @@ enum Verb {
 /// The backup, the store or a key cannot be used.
 pub fn run(args: &BackupArgs) -> Result<Exit> {
     match &args.verb {
-        Verb::Take(take) => host::take(take, &args.root, args.json),
-        Verb::Newest => host::newest(&args.root),
+        Verb::Take(take) => host::take(take, &args.root.directory, args.json),
+        Verb::Newest => host::newest(&args.root.directory),
         Verb::List(list) => desk::list(list, args.json),
         Verb::Fetch(fetch) => desk::fetch(fetch, args.json),
         Verb::Verify(file) => desk::verify(file, args.json),

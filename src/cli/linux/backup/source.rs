@@ -1,7 +1,7 @@
 //! The places in which the workstation looks for backups: a directory, a bucket, or the masters and the site's folder.
 
 use crate::cli::cluster::LoginArgs;
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::ident::ClusterId;
 use quorate_base::paths::Paths;
@@ -11,6 +11,7 @@ use quorate_master::backup::{Record, context};
 use quorate_master::runtime;
 use quorate_model::manifest::{self, Manifest};
 use quorate_workstation::backups::{download, site_store};
+use quorate_workstation::bail_as;
 use quorate_workstation::files::input;
 use quorate_workstation::remote::backups::{Listed, folder};
 use quorate_workstation::remote::ssh::{Login, in_parallel};
@@ -51,7 +52,7 @@ impl Source {
         }
         let Ok(manifest) = input::in_force(&args.store)?.map(|parsed| parsed.manifest) else {
             let path = args.store.display();
-            bail!(anyhow!("'{path}' is not a valid manifest; 'quorate check {path}' says why").context(Exit::Usage));
+            bail_as!(Usage, "'{path}' is not a valid manifest; 'quorate check {path}' says why");
         };
         let (cluster, site) = (&manifest.cluster_id, site_store(&args.store));
         match &manifest.backup.to {
@@ -128,18 +129,15 @@ impl Source {
 
 fn in_directory(directory: &Path, cluster: Option<&str>) -> Result<Store> {
     if let Some(text) = cluster {
-        return Ok(Store::in_directory(
-            directory,
-            &text.to_ascii_lowercase().parse::<ClusterId>().context(Exit::Usage)?,
-        ));
+        let cluster: ClusterId = text.to_ascii_lowercase().parse().context(Exit::Usage)?;
+        return Ok(Store::in_directory(directory, &cluster));
     }
-    let found = Store::clusters(directory).context(Exit::Failed)?;
-    match found.as_slice() {
+    match Store::clusters(directory).context(Exit::Failed)?.as_slice() {
         [only] => Ok(Store::in_directory(directory, only)),
-        [] => bail!(anyhow!("'{}' has no backups of quorate", directory.display()).context(Exit::Failed)),
+        [] => bail_as!(Failed, "'{}' has no backups of quorate", directory.display()),
         several => {
             let all = several.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            bail!(anyhow!("the store serves several clusters; name one by '--cluster': {all}").context(Exit::Usage))
+            bail_as!(Usage, "the store serves several clusters; name one by '--cluster': {all}")
         }
     }
 }

@@ -1,9 +1,10 @@
 //! `quorate etcd archive` and `reset`: the remedies for data that cannot be used and a bootstrap that cannot finish.
 
+use super::answer;
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
-use quorate_base::{clock, durable, out, sayln};
+use quorate_base::{clock, durable};
 use quorate_etcd::driver::{Account, Driver};
 use quorate_etcd::marker::{MarkerState, store};
 use quorate_etcd::plan::reset;
@@ -52,17 +53,12 @@ pub(super) async fn run(paths: &Paths, args: &ArchiveArgs, scope: Scope, json: b
     bus.queue("quorate-reconcile.service").await.context(Exit::Failed)?;
     bus.execute(UnitAction { unit: Unit::Etcd, verb: Verb::Stop }, STOPS_WITHIN).await.context(Exit::Failed)?;
     let place = archive(paths, &driver, &desired, &seen, scope).context(Exit::Failed)?;
-    if json {
-        out::json(&serde_json::json!({ "archive": place }));
-    } else {
-        sayln!("this master's etcd data, if it had any, is in '{}'; follow 'quorate status'", place.display());
-    }
-    Ok(Exit::Fine)
+    let line = format!("this master's etcd data, if it had any, is in '{}'; follow 'quorate status'", place.display());
+    Ok(answer(json, || serde_json::json!({ "archive": place }), &line))
 }
 
 async fn desired(paths: &Paths) -> Result<Desired> {
-    let in_force = in_force(paths)?;
-    let manifest = in_force.context("no manifest is in force here")?.manifest;
+    let manifest = in_force(paths)?.context("no manifest is in force here")?.manifest;
     Ok(observe::desired(manifest, paths).await?.context("the manifest does not name this host")?.etcd())
 }
 

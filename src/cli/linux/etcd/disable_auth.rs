@@ -1,20 +1,16 @@
 //! `quorate etcd disable-auth`: turns off etcd's own authentication, which shuts quorate out.
 
+use super::answer;
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
-use quorate_base::{out, sayln};
 use quorate_etcd::survey::inspect::Inspector;
 use std::io::{self, IsTerminal};
 use zeroize::Zeroizing;
 
 pub(super) async fn run(inspector: &Inspector, password: &str, json: bool) -> Result<Exit> {
     inspector.own.disable_auth(password).await.context(Exit::Failed)?;
-    if json {
-        out::json(&serde_json::json!({ "done": true }));
-    } else {
-        sayln!("etcd's authentication is disabled; its users, roles and keys are unchanged");
-    }
-    Ok(Exit::Fine)
+    let line = "etcd's authentication is disabled; its users, roles and keys are unchanged";
+    Ok(answer(json, || serde_json::json!({ "done": true }), line))
 }
 
 /// Reads the password of etcd's user root from the terminal, or as one line from standard input.

@@ -1,8 +1,8 @@
 //! `quorate etcd disarm`: ends the CORRUPT alarm, at which all of etcd refuses everything.
 
+use super::{answer, not_now};
 use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
-use quorate_base::{out, sayln};
 use quorate_etcd::cluster::alarm;
 use quorate_etcd::survey::inspect::{Inspector, Look};
 use serde_json::json;
@@ -20,28 +20,14 @@ pub struct DisarmArgs {
 pub(super) async fn run(inspector: &Inspector, args: &DisarmArgs, json: bool) -> Result<Exit> {
     let look = super::look(inspector).await?;
     let alarms = inspector.own.status().await.context(Exit::Failed)?.alarms;
-    match judge(&look, &alarms, &args.member, args.yes) {
-        Ok(member) => {
-            inspector.own.disarm_corrupt(member).await.context(Exit::Failed)?;
-            if json {
-                out::json(&json!({ "done": true, "member": format!("{member:x}") }));
-            } else {
-                sayln!(
-                    "the alarm of {} is cleared; on that master, run: systemctl start quorate-reconcile",
-                    args.member
-                );
-            }
-            Ok(Exit::Fine)
-        }
-        Err(why) => {
-            if json {
-                out::json(&json!({ "done": false, "why": why }));
-            } else {
-                sayln!("not now: {why}");
-            }
-            Ok(Exit::Waiting)
-        }
-    }
+    let member = match judge(&look, &alarms, &args.member, args.yes) {
+        Ok(member) => member,
+        Err(why) => return Ok(not_now(&why, json)),
+    };
+    inspector.own.disarm_corrupt(member).await.context(Exit::Failed)?;
+    let line =
+        format!("the alarm of {} is cleared; on that master, run: systemctl start quorate-reconcile", args.member);
+    Ok(answer(json, || json!({ "done": true, "member": format!("{member:x}") }), &line))
 }
 
 /// Returns the id of the member whose alarm may be ended, or why it may not.

@@ -9,17 +9,17 @@ mod move_data;
 mod position;
 mod upkeep;
 
+use super::answer;
 use anyhow::{Context, Result};
 use clap::Subcommand;
 use quorate_base::exit::Exit;
-use quorate_base::paths::Paths;
 use quorate_base::{out, sayln};
+use quorate_etcd::Role;
 use quorate_etcd::cluster::Condition;
 use quorate_etcd::cluster::compare::Comparison;
 use quorate_etcd::survey::inspect::{Found, Inspector, Look};
 use quorate_etcd::upkeep::room::prefixes;
 use quorate_etcd::upkeep::space::largest;
-use quorate_etcd::{LocalStatus, Role};
 use quorate_master::runtime;
 use serde_json::{Value as Json, json};
 use std::path::PathBuf;
@@ -33,9 +33,8 @@ pub struct EtcdArgs {
     /// Print JSON
     #[arg(long, global = true)]
     json: bool,
-    /// Use the files below this directory in place of '/'
-    #[arg(long, value_name = "DIR", default_value = "/", hide = true, global = true)]
-    root: PathBuf,
+    #[command(flatten)]
+    root: super::Root,
     #[command(flatten)]
     on: super::on::On,
 }
@@ -99,9 +98,8 @@ pub fn run(args: &EtcdArgs) -> Result<Exit> {
     if let Some(exit) = args.on.forward(input)? {
         return Ok(exit);
     }
-    let paths = Paths::below(&args.root);
-    let runtime = runtime::start()?;
-    runtime.block_on(async {
+    let paths = args.root.paths();
+    runtime::start()?.block_on(async {
         let inspector = async || Inspector::open(&paths).await.context(Exit::Failed);
         match &args.verb {
             Verb::Members => members(&inspector().await?, args.json).await,
@@ -130,6 +128,12 @@ async fn look(inspector: &Inspector) -> Result<Look> {
     inspector.look().await.context(Exit::Failed)
 }
 
+/// Says why the verb has to wait.
+fn not_now(why: &str, json: bool) -> Exit {
+    answer(json, || json!({ "done": false, "why": why }), &format!("not now: {why}"));
+    Exit::Waiting
+}
+
 /// Returns how a look ends the process: no quorum before a missing member.
 fn exit(look: &Look) -> Exit {
     match (&look.leader, look.members.iter().all(|found| found.condition == Condition::Healthy)) {
@@ -154,12 +158,6 @@ fn why(condition: &Condition) -> Option<&str> {
     }
 }
 
-fn quorum_line(look: &Look) {
-    if let Err(why) = &look.leader {
-        sayln!("no quorum: the list is this member's own and may be old ({why})");
-    }
-}
-
 async fn members(inspector: &Inspector, json: bool) -> Result<Exit> {
     let look = look(inspector).await?;
     if json {
@@ -176,7 +174,9 @@ async fn members(inspector: &Inspector, json: bool) -> Result<Exit> {
         );
         return Ok(exit(&look));
     }
-    quorum_line(&look);
+    if let Err(why) = &look.leader {
+        sayln!("no quorum: the list is this member's own and may be old ({why})");
+    }
     sayln!("etcd cluster {:016x}", look.cluster);
     for found in &look.members {
         let role = match (leads(&look, found), found.listed.role) {
@@ -261,8 +261,7 @@ fn mib(bytes: u64) -> u64 {
 async fn size(inspector: &Inspector, json: bool) -> Result<Exit> {
     let look = look(inspector).await?;
     let counts = prefixes(&inspector.own).await.context(Exit::Failed)?;
-    let sized =
-        |found: &Found| found.status.as_ref().map(|status: &LocalStatus| (status.database_bytes, status.in_use_bytes));
+    let sized = |found: &Found| found.status.as_ref().map(|status| (status.database_bytes, status.in_use_bytes));
     if json {
         let member = |found: &Found| {
             let (database, used) = sized(found).unzip();

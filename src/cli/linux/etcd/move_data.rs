@@ -1,11 +1,12 @@
 //! `quorate etcd move-data`: moves this master's data out of reach of `kubeadm reset`, or back.
 
+use super::answer;
 use crate::cli::duration;
 use crate::cli::linux::turn::{exit_of, in_words};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
-use quorate_base::{out, sayln, warnln};
+use quorate_base::warnln;
 use quorate_etcd::local::location::Move;
 use quorate_etcd::local::storage;
 use quorate_master::downtime::{LockOutcome, member};
@@ -14,6 +15,7 @@ use quorate_master::reconcile::observe;
 use quorate_model::reboot_lock::Operation;
 use quorate_system::run_lock;
 use quorate_system::systemd::bus::Bus;
+use quorate_workstation::bail_as;
 use std::path::Path;
 use std::time::Duration;
 
@@ -37,26 +39,18 @@ pub(super) async fn run(paths: &Paths, args: &MoveArgs, json: bool) -> Result<Ex
     if moved {
         stop_and_move(paths, args, &to).await?;
     }
-    if json {
-        out::json(&serde_json::json!({ "directory": to, "moved": moved }));
-    } else {
-        sayln!(
-            "etcd's data is in '{}' {}",
-            to.display(),
-            if moved { "now; the member is starting" } else { "already" }
-        );
-    }
-    Ok(Exit::Fine)
+    let when = if moved { "now; the member is starting" } else { "already" };
+    let line = format!("etcd's data is in '{}' {when}", to.display());
+    Ok(answer(json, || serde_json::json!({ "directory": to, "moved": moved }), &line))
 }
 
 async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> {
-    let refused = |why: String| anyhow!(why).context(Exit::Refused);
     if *paths != Paths::default() {
-        return Err(refused("only the data of the running system can be moved".into()));
+        bail_as!(Refused, "only the data of the running system can be moved");
     }
-    let checked = Move::check(paths, to).map_err(refused)?;
+    let checked = Move::check(paths, to).map_err(|why| anyhow!(why).context(Exit::Refused))?;
     if !quorate_etcd::marker::store::path(paths).exists() {
-        return Err(refused(format!("quorate did not put this data there; {}", quorate_etcd::plan::MIGRATE)));
+        bail_as!(Refused, "quorate did not put this data there; {}", quorate_etcd::plan::MIGRATE);
     }
     let bus = Bus::connect().await.context(Exit::Failed)?;
     let (_lock, absence) = if args.force {
@@ -64,16 +58,12 @@ async fn stop_and_move(paths: &Paths, args: &MoveArgs, to: &Path) -> Result<()> 
     } else {
         let absence = observe::absence(paths).await.map_err(with_exit_code)?;
         let mut tell = |what: &str| warnln!("{what}");
-        match absence
-            .ask(Operation::Maintenance, "moving etcd's data", args.wait, &mut tell)
-            .await
-            .map_err(with_exit_code)?
-        {
+        let asked = absence.ask(Operation::Maintenance, "moving etcd's data", args.wait, &mut tell).await;
+        match asked.map_err(with_exit_code)? {
             LockOutcome::Taken(_, lock) => (lock, Some(absence)),
             LockOutcome::Ruled(ruling) => {
-                return Err(
-                    anyhow!("{}\n'--force' moves the data without asking", in_words(&ruling)).context(exit_of(&ruling))
-                );
+                let why = anyhow!("{}\n'--force' moves the data without asking", in_words(&ruling));
+                return Err(why.context(exit_of(&ruling)));
             }
         }
     };

@@ -1,6 +1,6 @@
 //! `quorate etcd get`, `defrag`, `raise-quota` and `snapshot`.
 
-use super::mib;
+use super::{answer, mib, not_now};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::exit::Exit;
 use quorate_base::paths::Paths;
@@ -88,31 +88,18 @@ pub(super) async fn defrag(paths: &Paths, inspector: &Inspector, json: bool) -> 
         ruling = may_defragment(inspector).await?;
     }
     if let Err(why) = ruling {
-        if json {
-            out::json(&json!({ "done": false, "why": why }));
-        } else {
-            sayln!("not now: {why}");
-        }
-        return Ok(Exit::Waiting);
+        return Ok(not_now(&why, json));
     }
-    let before = inspector.own.status().await.context(Exit::Failed)?;
+    let before = inspector.own.status().await.context(Exit::Failed)?.database_bytes;
     inspector.own.defragment().await.context(Exit::Failed)?;
-    let after = inspector.own.status().await.context(Exit::Failed)?;
-    if json {
-        out::json(&json!({ "done": true, "beforeBytes": before.database_bytes, "afterBytes": after.database_bytes }));
-    } else {
-        let (before, after) = (mib(before.database_bytes), mib(after.database_bytes));
-        sayln!("{}: {before} MiB on disk before, {after} MiB now; go on with the next master", inspector.me);
-    }
-    Ok(Exit::Fine)
+    let after = inspector.own.status().await.context(Exit::Failed)?.database_bytes;
+    let sizes = format!("{} MiB on disk before, {} MiB now", mib(before), mib(after));
+    let line = format!("{}: {sizes}; go on with the next master", inspector.me);
+    Ok(answer(json, || json!({ "done": true, "beforeBytes": before, "afterBytes": after }), &line))
 }
 
 pub(super) async fn snapshot(inspector: &Inspector, args: &SnapshotArgs, json: bool) -> Result<Exit> {
     let written = snapshot::to_file(&inspector.own, &args.file).await.context(Exit::Failed)?;
-    if json {
-        out::json(&json!({ "file": args.file, "bytes": written.bytes, "sha256": written.digest }));
-    } else {
-        sayln!("'{}': {} MiB, checked; sha256 {}", args.file.display(), mib(written.bytes), written.digest);
-    }
-    Ok(Exit::Fine)
+    let line = format!("'{}': {} MiB, checked; sha256 {}", args.file.display(), mib(written.bytes), written.digest);
+    Ok(answer(json, || json!({ "file": args.file, "bytes": written.bytes, "sha256": written.digest }), &line))
 }

@@ -3,22 +3,21 @@
 use super::{MigrateArgs, progress};
 use crate::cli::linux::preflight;
 use crate::cli::next;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use quorate_base::exit::Exit;
 use quorate_base::{sanitize, sayln};
 use quorate_model::manifest::host::joined;
 use quorate_model::manifest::next::without_migration;
 use quorate_model::protocol::Stage;
 use quorate_workstation::apply::Change;
-use quorate_workstation::exit;
 use quorate_workstation::files::draft::Draft;
+use quorate_workstation::{bail_as, exit};
 use std::time::Duration;
 
 /// Finishes the migration. Run again after an interruption, it delivers the same generation.
 pub(super) fn run(args: &MigrateArgs) -> Result<Exit> {
     if let Some((name, progress)) = progress(args)?.iter().find(|(_, progress)| progress.done != Some(Stage::LAST)) {
-        return Err(anyhow!("{name}: {progress}; run this command without '--finish' and '--key' first"))
-            .context(Exit::Refused);
+        bail_as!(Refused, "{name}: {progress}; run this command without '--finish' and '--key' first");
     }
     let (mut draft, file) = (Draft::read(&args.manifest)?, sanitize::path(&args.manifest));
     if draft.manifest.migration.is_some() {

@@ -31,17 +31,13 @@ pub fn is_stdout() -> bool {
 /// # Errors
 /// The console cannot be opened, or takes nothing.
 pub fn write_line(console: &Path, line: &str) -> io::Result<()> {
-    let mut last = io::Error::from(Errno::EIO);
-    for attempt in 0..ATTEMPTS {
-        if attempt > 0 {
-            std::thread::sleep(PAUSE);
-        }
+    for _ in 1..ATTEMPTS {
         match try_line(console, line) {
-            Err(error) if error.raw_os_error() == Some(Errno::EIO as i32) => last = error,
+            Err(error) if error.raw_os_error() == Some(Errno::EIO as i32) => std::thread::sleep(PAUSE),
             ended => return ended,
         }
     }
-    Err(last)
+    try_line(console, line)
 }
 
 fn try_line(console: &Path, line: &str) -> io::Result<()> {
