@@ -104,7 +104,12 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
         _ => Intent::Unstated,
     };
     let change = Change {
+        file: args.manifest.clone(),
         pki: args.dir.clone(),
+        login: args.login.login_with(args.key.as_ref()),
+        skip: args.skip.clone(),
+        wait: args.wait,
+        keys: None,
         days: args.days,
         trust: args.trust.as_deref().map(TrustFile::read).transpose()?,
         base: args.base.clone(),
@@ -119,12 +124,6 @@ pub fn run(args: &ApplyArgs) -> Result<Exit> {
             forgetting_signers: args.forget_signers,
             intent,
         },
-        ..Change::confirmed(
-            args.manifest.clone(),
-            args.login.login_with(args.key.as_ref()),
-            args.skip.clone(),
-            args.wait,
-        )
     }
     .sort_skipped()?;
     if !args.dry_run {

@@ -224,7 +224,7 @@ impl Local<'_> {
             settings.amend(INIT, &json!({ "patches": { "directory": staged } }));
         }
         let configuration = self.site.init_with(&self.running_cluster(&settings)?, &settings, &[]);
-        programs::stage_pods(self.paths, &configuration, stage.path())?;
+        programs::stage_pods(self.paths, "kubeadm", &configuration, stage.path())?;
         let read = |name| Ok((name, document(&files::required(&stage.path().join(format!("{name}.yaml")))?)?));
         pods::ALL.into_iter().map(read).collect()
     }
@@ -259,7 +259,7 @@ impl Local<'_> {
     }
 
     /// Returns a folder in memory that only root reads, and that is removed when it is dropped.
-    fn stage(&self) -> Result<tempfile::TempDir> {
+    pub(super) fn stage(&self) -> Result<tempfile::TempDir> {
         let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
         let folder = tempfile::Builder::new().permissions(private).tempdir_in(self.paths.run());
         Ok(folder.map_err(failed("create a folder in", &self.paths.run()))?)

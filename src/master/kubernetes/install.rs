@@ -53,13 +53,10 @@ impl Local<'_> {
         let goes_first = |(name, _): &&(&str, _)| edit.is_repair || *name == API_SERVER;
         let (first, rest): (Vec<_>, Vec<_>) = edit.pods.iter().partition(goes_first);
         for group in [first, rest].iter().filter(|group| !group.is_empty()) {
-            let earlier: Vec<_> = group.iter().flat_map(|(name, _)| logs::folders(self.paths, name)).collect();
-            group.iter().try_for_each(|(name, pod)| pods::write(self.paths, name, pod.clone()))?;
             let restarted: Vec<_> = group.iter().map(|(name, _)| *name).collect();
             let names = [has_server.then_some(API_SERVER).as_slice(), &restarted].concat();
-            let crashes = || restarted.iter().find_map(|name| logs::crashes(self.paths, name, &earlier));
-            programs::wait_unless(|| health(self, &names), crashes)
-                .map_err(|error| logs::explain(self.paths, error))?;
+            let write = || group.iter().try_for_each(|(name, pod)| pods::write(self.paths, name, pod.clone()));
+            self.replace_pods(&restarted, write, || health(self, &names))?;
             if needs_proof && restarted.contains(&API_SERVER) {
                 self.prove(witness.as_ref(), || Ok(()))?;
             }
@@ -74,6 +71,19 @@ impl Local<'_> {
             programs::wait(|| api_client::check_name(self.paths, server, name))?;
         }
         if edit.renumbers && has_server { self.restart_node_agents() } else { Ok(()) }
+    }
+
+    /// Calls `write` for the static pods with these `names`, and waits for their `health` unless one keeps exiting.
+    pub(super) fn replace_pods(
+        &self,
+        names: &[&str],
+        write: impl FnOnce() -> Result,
+        health: impl FnMut() -> Result,
+    ) -> Result {
+        let earlier: Vec<_> = names.iter().flat_map(|name| logs::folders(self.paths, name)).collect();
+        write()?;
+        let crashes = || names.iter().find_map(|name| logs::crashes(self.paths, name, &earlier));
+        programs::wait_unless(health, crashes).map_err(|error| logs::explain(self.paths, error))
     }
 
     /// Records that this master runs settings that the cluster has yet to store.

@@ -83,10 +83,10 @@ pub(super) fn configured(paths: &Paths, kubeadm: &str, words: &[&str], configura
 }
 
 /// Has kubeadm write the static pods into `stage`.
-pub(super) fn stage_pods(paths: &Paths, configuration: &str, stage: &Path) -> Result {
+pub(super) fn stage_pods(paths: &Paths, kubeadm: &str, configuration: &str, stage: &Path) -> Result {
     let file = private_file(paths, configuration)?;
     let words = ["init", "phase", "control-plane", "all", "--dry-run", "--config", &file.path().to_string_lossy()];
-    run_with("kubeadm", &words, &[("KUBEADM_INIT_DRYRUN_DIR", stage)]).map(drop)
+    run_with(kubeadm, &words, &[("KUBEADM_INIT_DRYRUN_DIR", stage)]).map(drop)
 }
 
 /// Runs kubectl as the administrator, against the VIP.

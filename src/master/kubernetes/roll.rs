@@ -10,11 +10,12 @@ use quorate_model::kubernetes::{Error, Node, Result, plan};
 use quorate_model::reboot_lock::BootId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::time::{Duration, Instant};
 
 /// Shorter than the two minutes for which the lock waits for the reboot.
 const DRAIN_LIMIT: &str = "--timeout=90s";
-/// kubelet opens its port before some of its fatal checks, so it has to answer this many times in a row: for 12 s.
-const STEADY_ANSWERS: usize = 25;
+/// kubelet opens its port before some of its fatal checks, so it has to answer for this long.
+const STEADY_FOR: Duration = Duration::from_secs(12);
 
 /// The things left to do when this master is back.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -115,6 +116,7 @@ pub fn come_back(paths: &Paths, boot: Option<&BootId>) -> Result {
 ///
 /// # Errors
 /// It does not.
+#[expect(clippy::disallowed_methods, reason = "the wall clock may step at boot")]
 pub fn check_kubelet(paths: &Paths) -> Result {
     // An image without Kubernetes lacks the link /etc/kubernetes, but kubelet's own folder stays.
     if super::kubelet::flags_file(paths).exists() {
@@ -127,10 +129,12 @@ pub fn check_kubelet(paths: &Paths) -> Result {
         return Ok(());
     }
     let running = Kubelet::read(paths)?;
-    let mut answers = 0;
+    let mut since = Instant::now();
     programs::wait(|| {
-        answers = if running.answers() == Some(false) { 0 } else { answers + 1 };
-        (answers >= STEADY_ANSWERS).then_some(()).ok_or_else(|| Error::Failed("kubelet does not run".into()))
+        if running.answers() == Some(false) {
+            since = Instant::now();
+        }
+        (since.elapsed() >= STEADY_FOR).then_some(()).ok_or_else(|| Error::Failed("kubelet does not run".into()))
     })?;
     let kubelet = programs::kubelet_version()?;
     plan::drains(kubelet, Some(kubelet), pods::oldest(paths)?.as_slice()).map(drop)

@@ -1,6 +1,8 @@
 //! Upgrades this master's control plane.
 
+use super::witness::Witness;
 use super::{Local, certificates, files, nodes, pods, programs, work};
+use quorate_model::kubernetes::settings::CLUSTER;
 use quorate_model::kubernetes::version::Version;
 use quorate_model::kubernetes::{Error, Result, UPLOADED_KUBEADM, Upgrade, Work};
 use std::path::Path;
@@ -50,6 +52,7 @@ impl Local<'_> {
             false => Err(Error::Failed(format!("the node {name} is not Ready"))),
         })?;
         let witness = self.witness()?;
+        self.start_new_pods(upgrade, witness.as_ref())?;
         self.run_upgrade(
             upgrade,
             if upgrade.is_first { &["upgrade", "apply", "--yes"] } else { &["upgrade", "node"] },
@@ -66,8 +69,39 @@ impl Local<'_> {
         files::remove(Path::new(UPLOADED_KUBEADM))
     }
 
+    /// Starts the new release's pods ahead of kubeadm, which waits for kubelet's slow report of each in turn. kubeadm then
+    /// finds its own files in place. If one fails, the earlier pods come back.
+    fn start_new_pods(&self, upgrade: Upgrade, witness: Option<&Witness>) -> Result {
+        self.refresh()?;
+        let Some(settings) = self.stored()?.after_upgrade(&self.settings()?, upgrade) else { return Ok(()) };
+        let (stage, configuration) = (self.stage()?, self.site.init_with(&settings.of(CLUSTER), &settings, &[]));
+        // 'kubeadm init' refuses some settings that an upgrade accepts, such as a feature gate that has ended.
+        if let Err(error) = programs::stage_pods(self.paths, kubeadm(upgrade), &configuration, stage.path()) {
+            programs::report(format_args!("kubeadm restarts the components in turn: {error}"));
+            return Ok(());
+        }
+        // kubeadm renews only the certificates of the pods that it replaces.
+        self.sign(&["certs", "renew", "all"])?;
+        work::sync(self.paths)?;
+        let write = |name: &&str| {
+            let (text, file) =
+                (files::required(&stage.path().join(format!("{name}.yaml")))?, pods::file(self.paths, name));
+            if files::read(&file)?.as_ref() == Some(&text) { Ok(()) } else { files::write(&file, &text) }
+        };
+        // No component may be newer than its API server.
+        let (server, others) = pods::ALL.split_at(1);
+        let started = self
+            .replace_pods(server, || server.iter().try_for_each(write), || self.health_of(server))
+            .and_then(|()| self.prove(witness, || Ok(())))
+            .and_then(|()| self.replace_pods(others, || others.iter().try_for_each(write), || self.health()));
+        started.or_else(|error| work::restore_pods(self.paths, Work::Upgrade).and(Err(error)))?;
+        // kubeadm upgrades the add-ons once kubelets have reported the new release for all API servers.
+        programs::wait(|| self.reported_health_of(server))
+    }
+
     fn run_upgrade(&self, upgrade: Upgrade, words: &[&str]) -> Result {
-        programs::configured(self.paths, kubeadm(upgrade), words, &self.settings()?.upgrade(upgrade.to)).map(drop)
+        programs::configured(self.paths, kubeadm(upgrade), words, &self.settings()?.upgrade(upgrade.to).to_string())
+            .map(drop)
     }
 }
 

@@ -114,7 +114,7 @@ pub fn upgrade(paths: &Paths, upgrade: Upgrade, shared: &Settings) -> Result {
     if found.minor != to.minor {
         return Err(Error::Refused(format!("kubeadm is {found}; download that of {to} and add '--kubeadm FILE'")));
     }
-    programs::configured(paths, kubeadm, &["upgrade", "node"], &shared.upgrade(to))?;
+    programs::configured(paths, kubeadm, &["upgrade", "node"], &shared.upgrade(to).to_string())?;
     finish(paths, to)?;
     files::remove(Path::new(UPLOADED_KUBEADM))
 }

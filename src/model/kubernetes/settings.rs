@@ -1,7 +1,7 @@
 //! kubeadm's configuration: the user's documents, completed by the values that the manifest decides.
 
 use super::version::Version;
-use super::{Result, documents, encryption, hardening, items};
+use super::{Result, Upgrade, documents, encryption, hardening, items};
 use crate::manifest::role::Server;
 use crate::manifest::{Manifest, Master, api};
 use serde::{Deserialize, Serialize};
@@ -160,12 +160,23 @@ impl Settings {
     }
 
     /// Returns the file for `kubeadm upgrade`, which forgets patches that it is not given again.
-    pub fn upgrade(&self, to: Version) -> String {
+    pub fn upgrade(&self, to: Version) -> Value {
         let patches = self.patches().map(|directory| json!({ "directory": directory }));
         let mut upgrade = json!({ "apply": { "patches": patches }, "node": { "patches": patches } });
         merge(&mut upgrade, &self.of(UPGRADE));
         merge(&mut upgrade, &json!({ "apply": { "kubernetesVersion": to.to_string() } }));
-        upgrade.to_string()
+        upgrade
+    }
+
+    /// Returns these settings of the cluster as kubeadm writes static pods from them in an `upgrade` with the `given`
+    /// ones. None if those ask it to leave out a part of its work.
+    pub fn after_upgrade(mut self, given: &Self, upgrade: Upgrade) -> Option<Self> {
+        let own = &given.upgrade(upgrade.to)[if upgrade.is_first { "apply" } else { "node" }];
+        let is_whole =
+            items(&own["skipPhases"]).next().is_none() && own["dryRun"] != true && own["certificateRenewal"] != false;
+        self.amend(CLUSTER, &json!({ "kubernetesVersion": upgrade.to.to_string() }));
+        self.amend(INIT, &json!({ "patches": own["patches"] }));
+        is_whole.then_some(self)
     }
 
     /// Returns the document of this kind, or an empty one.

@@ -137,7 +137,25 @@ fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
         assert_eq!(documents(&text).unwrap()[0]["nodeRegistration"]["kubeletExtraArgs"], flags);
         assert!(text.contains(r#""advertiseAddress":"10.20.0.11""#), "{text}");
     }
-    assert_eq!(document(&given.upgrade(v(35))).unwrap()["node"]["patches"]["directory"], "/p");
+    assert_eq!(given.upgrade(v(35))["node"]["patches"]["directory"], "/p");
+}
+
+#[test]
+fn pods_start_ahead_of_an_upgrade_with_its_patches_unless_it_leaves_work_out() {
+    let stored = settings("Init", "patches: { directory: /p }").unwrap();
+    for (own, is_first, patches) in [
+        ("", true, Some("/p")),
+        ("apply: { patches: { directory: /q } }", true, Some("/q")),
+        ("apply: { patches: { directory: /q } }", false, Some("/p")),
+        ("apply: { certificateRenewal: false }", true, None),
+        ("node: { skipPhases: [control-plane] }", false, None),
+        ("node: { dryRun: true }", false, None),
+    ] {
+        let given = stored.clone().with(&settings("Upgrade", own).unwrap());
+        let after = stored.clone().after_upgrade(&given, Upgrade { to: v(35), is_first, is_uploaded: false });
+        assert_eq!(after.as_ref().and_then(Settings::patches), patches, "{own}");
+        assert!(after.is_none_or(|it| it.of(settings::CLUSTER)["kubernetesVersion"] == "v1.35.1"));
+    }
 }
 
 #[test]

@@ -130,7 +130,7 @@ fn unproven(turn: &RebootLock, here: &ReleaseFacts) -> Option<String> {
     if !here.router {
         return Some("its virtual router being Backup or Active".into());
     }
-    here.ails.as_ref().filter(|_| converges).map(|fault| format!("a fix for this fault: {fault}"))
+    here.ails.as_ref().filter(|_| converges).map(|fault| format!("this master being healthy ({fault})"))
 }
 
 /// Returns whether the master's fault is older than its lock, and it has had time to recover all the same.

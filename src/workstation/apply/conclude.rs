@@ -52,11 +52,13 @@ impl Conclusion {
 }
 
 impl Change {
-    /// Each part reports its own failure, and none keeps the next from running.
+    /// Each part reports its own failure, and none keeps the next from running. The masters are observed again, unless
+    /// they are `unchanged` since the last look.
     pub(super) fn conclude(
         &self,
         facts: &Conclusion,
         manifest: &Manifest,
+        unchanged: Option<Cluster>,
         mode: Mode,
         signer: &mut Signer<'_>,
     ) -> Result<()> {
@@ -66,7 +68,7 @@ impl Change {
         if !has_work || manifest.migration.is_some() || !matches!(manifest.etcd, EtcdPhase::Formed { .. }) {
             return Ok(());
         }
-        let cluster = Cluster::observe(&self.login, manifest, &self.skip)?;
+        let cluster = unchanged.map_or_else(|| Cluster::observe(&self.login, manifest, &self.skip), Ok)?;
         for result in [self.keep_signers(&cluster), self.remove_decrypted(manifest, &cluster)] {
             result.unwrap_or_else(|error| not_done!("{}", crate::exit::without_class(&error)));
         }

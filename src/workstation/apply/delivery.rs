@@ -5,7 +5,7 @@ use crate::apply::Change;
 use crate::exit::retry;
 use crate::progress::Wait;
 use crate::remote::cluster::{Cluster, Host};
-use crate::remote::plan::{ca, drift};
+use crate::remote::plan::ca;
 use crate::remote::poll::{Poll, poll};
 use crate::remote::progress::{Progress, Watch, progress, runs};
 use crate::remote::ssh::{Connection, in_parallel};
@@ -38,8 +38,6 @@ pub(super) struct Claim {
     former: Vec<Target>,
     /// True when the operator skips a master, or replaces one that does not answer.
     lacks_master: bool,
-    /// True if all masters had converged on the manifest before.
-    is_repeated: bool,
 }
 
 struct Target {
@@ -119,8 +117,6 @@ impl Claim {
             masters: targets(cluster, signed),
             former: Vec::new(),
             lacks_master,
-            is_repeated: cluster.holders(&signed.manifest) == signed.manifest.voters.len()
-                && drift::unconverged(&signed.manifest, cluster).is_empty(),
         };
         claim.exclude_rivals(cluster)?;
         let leaves = |connection| Target { connection, moved: None, delivery: without_master(signed) };
@@ -159,22 +155,19 @@ impl Claim {
             raise_quota(&all, change, self.lacks_master)?;
             exits = follow(None);
         }
-        let (generation, digest) = (manifest.generation, manifest.digest.short());
+        let generation = manifest.generation;
         if let Some(exit) = [Exit::Reverted, Exit::Failed, Exit::Waiting].into_iter().find(|exit| exits.contains(exit))
         {
-            let unfinished =
-                anyhow!("not every master has converged on generation {generation}; see 'quorate status --all'");
-            return Err(unfinished).context(exit);
+            let why = anyhow!("not every master has converged on generation {generation}; see 'quorate status --all'");
+            return Err(why).context(exit);
         }
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
         let awaits_restart = exits.contains(&Exit::Pending);
-        let has_news = !self.is_repeated || !bundles.is_empty();
-        for _ in (0..2).filter(|_| has_news && !awaits_restart) {
+        for _ in (0..2).filter(|_| !awaits_restart) {
             let _or_by_timer = in_parallel(&masters, |it| it.moved.as_ref().unwrap_or(&it.connection).reconcile());
         }
-        let (count, all) = (masters.len(), manifest.voters.len());
-        sayln!("generation {generation} ({digest}) is in force on {count} of {all} masters");
+        report(manifest, masters.len());
         Ok(awaits_restart)
     }
 
@@ -210,6 +203,11 @@ impl Claim {
     }
 }
 
+/// Says that `count` masters have converged on `manifest`.
+pub(super) fn report(Manifest { generation, digest, voters, .. }: &Manifest, count: usize) {
+    sayln!("generation {generation} ({}) is in force on {count} of {} masters", digest.short(), voters.len());
+}
+
 /// Restarts the members of a full database one at a time, and stops at the first that does not come back.
 fn raise_quota(all: &[&Target], change: &Change, lacks_master: bool) -> Result<()> {
     for Target { connection, .. } in all.iter().copied().filter(|target| target.delivery.master.is_some()) {
@@ -222,13 +220,8 @@ fn raise_quota(all: &[&Target], change: &Change, lacks_master: bool) -> Result<(
 }
 
 pub(super) fn without_master(signed: &Signed) -> Delivery {
-    Delivery {
-        master: None,
-        manifest: signed.text.clone(),
-        signature: signed.signature.clone(),
-        bundle: None,
-        signers: None,
-    }
+    let (manifest, signature) = (signed.text.clone(), signed.signature.clone());
+    Delivery { master: None, manifest, signature, bundle: None, signers: None }
 }
 
 impl Target {

@@ -33,9 +33,7 @@ pub fn run(change: &Change, mode: Mode, key: Option<&Path>, is_json: bool) -> Re
             sayln!("nothing was changed");
             return Ok(true);
         }
-        let has_drift = prepared.has_unfit_worker
-            || !entries::lines(&prepared.workers).is_empty()
-            || prepared.plan.has_drift(prepared.manifest(), &prepared.cluster);
+        let has_drift = prepared.has_drift || !entries::lines(&prepared.workers).is_empty();
         document = describe(&prepared, has_drift);
         for (name, why) in drift::unconverged(prepared.manifest(), &prepared.cluster) {
             sayln!("{name}  has not converged: {why}");

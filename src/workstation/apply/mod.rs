@@ -23,7 +23,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// One change to a cluster.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Change {
     pub file: PathBuf,
     pub pki: PathBuf,
@@ -68,21 +68,6 @@ impl Change {
     /// Returns a change whose risks the operator has accepted by another command.
     pub fn confirmed(file: PathBuf, login: Login, skip: Vec<NodeName>, wait: Duration) -> Self {
         let accepts = Accepts { risks: true, ..Accepts::default() };
-        Self {
-            file,
-            pki: "pki".into(),
-            login,
-            skip,
-            wait,
-            days: None,
-            trust: None,
-            base: None,
-            backup: None,
-            keys: None,
-            skips_backup: false,
-            packages: None,
-            workers: crate::workers::Options::default(),
-            accepts,
-        }
+        Self { file, pki: "pki".into(), login, skip, wait, accepts, ..Self::default() }
     }
 }

@@ -17,7 +17,8 @@ use crate::remote::plan::workers::check_roles;
 use crate::remote::plan::workers::entries::{self, Entry};
 use crate::remote::plan::{Backup, Folder, Obstacle, Plan, Signature, Step, plan};
 use crate::signed::{Signed, Stale, covers, review, signature_of};
-use crate::{ca, masters, runner};
+use crate::workers::Planned;
+use crate::{bail_as, ca, masters, runner};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
@@ -47,8 +48,10 @@ pub(super) struct Prepared<'a> {
     /// The plan for the masters' packages; none without `--packages`.
     pub packages: Option<Hosts<'a>>,
     pub workers: Vec<Entry>,
-    /// True if a worker could not be planned for, or is unfit.
-    pub has_unfit_worker: bool,
+    /// True if all workers were found fit, with nothing to do.
+    pub are_workers_settled: bool,
+    /// True if the masters differ from the file, or a worker is unfit.
+    pub has_drift: bool,
     has_key: bool,
 }
 
@@ -78,11 +81,11 @@ impl Change {
             && directory.owners()?.is_empty()
         {
             let place = sanitize::path(&self.pki);
-            let why = anyhow!(
+            bail_as!(
+                Refused,
                 "'{place}' has issued certificates, perhaps to another cluster; give this manifest a folder of its own, \
                  or if they are for this cluster, run 'quorate pki issue' first"
             );
-            return Err(why).context(Exit::Refused);
         }
         let mut plan = plan(&folder, &cluster, now()).map_err(|obstacle| match obstacle {
             Obstacle::Down(..) => anyhow!(obstacle),
@@ -122,14 +125,11 @@ impl Change {
         packages.iter().for_each(|it| plan.add_packages(&it.plan, !it.firewalls_to_open().is_empty()));
         let masters = Masters { is_dry_run, ..Masters::of(manifest, &self.login, self.wait, &self.skip) };
         packages.iter().try_for_each(|it| it.upgrade_kubernetes(&masters, true))?;
-        let (workers, has_unfit_worker) = match plan.steps.contains(&Step::Workers)
-            && (is_dry_run || mode != Mode::Deliver)
-        {
-            true => {
-                self.plan_workers(&masters, cluster.oldest(), packages.as_ref().and_then(|it| it.plan.control_plane))?
-            }
-            false => Default::default(),
-        };
+        let plans_workers = plan.steps.contains(&Step::Workers) && (is_dry_run || mode != Mode::Deliver);
+        let to = packages.as_ref().and_then(|it| it.plan.control_plane);
+        let workers = plans_workers.then(|| self.plan_workers(&masters, cluster.oldest(), to)).transpose()?;
+        let Planned { entries: workers, has_failures, is_settled } = workers.unwrap_or_default();
+        let has_drift = has_failures || plan.has_drift(manifest, &cluster);
         if mode != Mode::Deliver && !matches!(manifest.etcd, EtcdPhase::Recovery(_)) {
             let leaves =
                 |was: &&Master| plan.steps.iter().any(|it| matches!(it, Step::Drain(all) if all.contains(&was.name)));
@@ -150,7 +150,8 @@ impl Change {
             plan,
             packages,
             workers,
-            has_unfit_worker,
+            are_workers_settled: is_settled,
+            has_drift,
             has_key: mode != Mode::Deliver,
         })
     }
@@ -158,7 +159,7 @@ impl Change {
     fn observe(&self, manifest: &Manifest) -> Result<Cluster> {
         let mut cluster = Cluster::observe(&self.login, manifest, &self.skip)?;
         if cluster.hosts.is_empty() {
-            return Err(anyhow!("--skip leaves no master")).context(Exit::Usage);
+            bail_as!(Usage, "--skip leaves no master");
         }
         // The command that replaced a dead master can be repeated as it was.
         let history = cluster.history(now());

@@ -8,6 +8,7 @@ use super::prepare::Prepared;
 use super::recovery;
 use super::trust::Signers;
 use crate::apply::{Accepts, Change, Mode, revoke};
+use crate::bail_as;
 use crate::ca::issuer;
 use crate::files::draft::{Draft, refuse_outdated};
 use crate::files::{gitignore, input};
@@ -95,18 +96,19 @@ impl Change {
             steps.split_at(steps.len() - steps.iter().rev().take_while(|it| it.needs_convergence()).count());
         run.converge(masters)?;
         let (last, rest) = (run.signed.manifest.clone(), rest.iter().try_for_each(|step| run.take(step)));
+        let unchanged = (!run.state.has_drift && run.is_delivered()).then_some(run.state.cluster);
         // A worker that is off must not keep keys in the folder, or a backup out of it.
-        rest.and(after.conclude(&conclusion, &last, mode, signer))
+        rest.and(after.conclude(&conclusion, &last, unchanged, mode, signer))
     }
 
     fn confirm_loss(&self, loss: &str) -> Result<()> {
         if self.accepts.risks || !consent::has_terminal() {
             let file = quorate_base::shell::word(&sanitize::path(&self.file));
-            let why = anyhow!(
+            bail_as!(
+                Refused,
                 "the recovery in the file loses {loss}; add --discard-newer-data to accept that (--yes does not), or keep \
                  the data: discard a mere draft with 'quorate fetch {file}', and a begun one with --cancel-recovery"
             );
-            return Err(why).context(Exit::Refused);
         }
         consent::ask(&format!("Lose {loss}?"))
     }
@@ -114,7 +116,7 @@ impl Change {
 
 fn confirm() -> Result<()> {
     if !consent::has_terminal() {
-        return Err(anyhow!("the change has the risks shown above; add --yes to accept them")).context(Exit::Refused);
+        bail_as!(Refused, "the change has the risks shown above; add --yes to accept them");
     }
     consent::ask("Accept the risks above?")
 }
@@ -207,6 +209,10 @@ impl Run<'_, '_> {
                 Hosts::plan(self.after, &self.signed.manifest, &self.state.cluster)?
                     .map_or(Ok(()), |it| it.upgrade(&self.masters()))?;
             }
+            Step::Workers if self.state.are_workers_settled && !self.state.has_drift => {
+                let count = self.signed.manifest.workers.len();
+                sayln!("{count} of {count} workers are up to date");
+            }
             Step::Workers => self.after.converge_workers(&self.signed.manifest, self.mode, &self.listed_before)?,
             Step::Trust => {
                 let Prepared { cluster, draft, signers, .. } = &mut self.state;
@@ -276,7 +282,23 @@ impl Run<'_, '_> {
         save(draft, &self.signed).map(|()| bundles)
     }
 
+    fn is_delivered(&self) -> bool {
+        self.change.accepts.intent != Intent::Cancel
+            && self.state.plan.is_delivered(&self.signed.manifest, &self.state.cluster)
+    }
+
     fn deliver(&mut self) -> Result<()> {
+        if self.is_delivered() {
+            // Their status may be half a minute old.
+            let _status_shows_a_failure = in_parallel(&self.state.cluster.hosts, |host| host.connection.reconcile());
+            self.observe()?;
+        }
+        if self.is_delivered() {
+            self.awaits_restart = false;
+            self.commit()?;
+            delivery::report(&self.signed.manifest, self.state.cluster.hosts.len());
+            return self.record();
+        }
         let claim = Claim::take(&self.state.cluster, &self.signed)?;
         self.leaving.extend(claim.former());
         let bundles = self.commit()?;
@@ -305,8 +327,7 @@ impl Run<'_, '_> {
         for name in supplied.keys() {
             let sent = CertificateSet::read(&bundles[name], name).map(|set| set.node);
             if self.state.cluster.installed(name).map(|set| &set.node) != sent.as_ref() {
-                let why = anyhow!("{name} has not installed its new certificates; see 'quorate status --on {name}'");
-                return Err(why).context(Exit::Failed);
+                bail_as!(Failed, "{name} has not installed its new certificates; see 'quorate status --on {name}'");
             }
         }
         self.record()
@@ -382,7 +403,7 @@ impl Run<'_, '_> {
         self.observe()?;
         self.state.draft.raise(&self.state.cluster)?;
         if self.state.draft.manifest.etcd == phase {
-            return Err(anyhow!("no master reports the new etcd cluster; repeat this command")).context(Exit::Waiting);
+            bail_as!(Waiting, "no master reports the new etcd cluster; repeat this command");
         }
         let restorer = recovery::restorer(&self.signed.manifest, &self.state.cluster);
         if let Some(host) = restorer.filter(|_| self.state.backup.is_some()) {

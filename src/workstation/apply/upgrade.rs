@@ -2,6 +2,7 @@
 //! lock decide when it may stop.
 
 use super::hosts::Hosts;
+use crate::bail_as;
 use crate::exit::retry;
 use crate::kubernetes::{self, masters::Masters};
 use crate::remote::plan::hosts::{Job, Target, unproven_kubelet};
@@ -86,8 +87,7 @@ impl Hosts<'_> {
         })?;
         let after = Target { facts: host.facts()?, ..job.target.clone() };
         if !job.is_done(&after.facts) {
-            return Err(anyhow!("{name} does not run its new packages; see 'quorate status --on {name}'"))
-                .context(Exit::Failed);
+            bail_as!(Failed, "{name} does not run its new packages; see 'quorate status --on {name}'");
         }
         self.await_kubelet(masters, &after)
     }

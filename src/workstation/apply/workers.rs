@@ -4,8 +4,7 @@ use super::{Change, Mode};
 use crate::exit;
 use crate::files::draft::Draft;
 use crate::kubernetes::masters::Masters;
-use crate::remote::plan::workers::entries::Entry;
-use crate::workers::{Folder, NotListed, Scope, Workers};
+use crate::workers::{Folder, NotListed, Planned, Scope, Workers};
 use anyhow::Result;
 use quorate_base::warnln;
 use quorate_model::kubernetes::version::Version;
@@ -38,19 +37,18 @@ impl Change {
         }
     }
 
-    /// Plans the workers' part of a run, and returns whether any could not be planned or is unfit.
+    /// Plans the workers' part of a run.
     pub(super) fn plan_workers(
         &self,
         masters: &Masters,
         before: Option<&Manifest>,
         to: Option<Version>,
-    ) -> Result<(Vec<Entry>, bool)> {
+    ) -> Result<Planned> {
         let workers = Workers::of(masters, &self.workers)?;
         let folder = Folder { listed_before: before.map_or(&[], |it| &it.workers), ..self.workers_folder() };
-        let planned = workers.plan(folder, before.is_none(), to).map(|entries| (entries, workers.has_failures()));
-        Ok(planned.unwrap_or_else(|error| {
+        Ok(workers.plan(folder, before.is_none(), to).unwrap_or_else(|error| {
             warnln!("not checked: the workers: {}", exit::without_class(&error));
-            (Vec::new(), !masters.manifest.workers.is_empty())
+            Planned { has_failures: !masters.manifest.workers.is_empty(), ..Planned::default() }
         }))
     }
 

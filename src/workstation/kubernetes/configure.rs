@@ -2,10 +2,10 @@
 
 use super::config;
 use super::masters::Masters;
+use crate::bail_as;
 use crate::remote::ssh::in_parallel;
 use crate::runner::Steps;
-use anyhow::{Context, Result, anyhow};
-use quorate_base::exit::Exit;
+use anyhow::Result;
 use quorate_base::ident::NodeName;
 use quorate_base::{sayln, warnln};
 use quorate_model::kubernetes::change::{Change, Difference, Reach};
@@ -48,7 +48,7 @@ pub fn configure(masters: &mut Masters, reach: Reach, files: &[String], overwrit
     }
     if !overwrites && differences.iter().any(|difference| !difference.lost.is_empty()) {
         let remedy = format!("put them into '--config', or into the 'patches' of its {INIT}, or add '--overwrite'");
-        return Err(anyhow!("edits by hand would be lost; {remedy}")).context(Exit::Refused);
+        bail_as!(Refused, "edits by hand would be lost; {remedy}");
     }
     let mut steps = Steps::default();
     for (name, _) in all().filter(|(_, difference)| !difference.names.is_empty()) {

@@ -18,7 +18,6 @@ pub const UPGRADE_REASON: &str = "package upgrade; if it was interrupted, repeat
 const FOLDER: &str = "/var/cache/quorate-packages";
 /// `ln` fails if the file exists.
 const ADD_TRUST: &str = include_str!("scripts/add-trust.sh");
-const CHECK_RUNTIME: &str = include_str!("scripts/check-runtime.sh");
 /// Its arguments are the command that takes the lock. That runs again, to confirm that the other members are still healthy.
 const RESTART: &str = include_str!("scripts/finish-upgrade.sh");
 /// bash tries a connection, which makes the kernel ask the link for the address. A cached answer may be from a cluster
@@ -83,7 +82,7 @@ impl Connection {
 
     /// Fails unless the container runtime runs and the host forwards packets.
     pub fn check_runtime(&self) -> Result {
-        self.output_within(Limit::of(SLOW), &["sh", "-c", CHECK_RUNTIME], &[]).map(drop)
+        self.output_within(Limit::of(SLOW), &["sh", "-c", include_str!("scripts/check-runtime.sh")], &[]).map(drop)
     }
 
     /// Starts quorate, now and at each boot.

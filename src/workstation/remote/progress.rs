@@ -86,6 +86,7 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
         (it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name()))
             || it.code == Code::NoSpare.name()
             || (is_forming && it.code == Code::NoQuorum.name())
+            || (status.phase == "converging" && it.code == Code::CertificateUnusable.name())
     };
     let first = status.findings.iter().find(|it| it.verdict != "fine" && !is_expected(it));
     // During a recovery, the lost quorum comes first in status, and would hide a refusal.

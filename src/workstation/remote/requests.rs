@@ -29,19 +29,14 @@ const IN_FORCE: &str = "/var/lib/quorate/manifests/current/manifest.yaml";
 const DROP: &str = "/run/quorate/drop";
 const CLAIM_FILE: &str = "/run/quorate-delivery";
 
-const READ: &str = include_str!("scripts/read-file.sh");
 pub(super) const WRITE: &str = include_str!("scripts/write-file.sh");
-const HAS_FILE: &str = include_str!("scripts/has-file.sh");
 const HISTORY: &str = "/var/lib/quorate/history.jsonl";
-const APPEND: &str = include_str!("scripts/append.sh");
 /// Prints the parts of [`Keys`], each ended by a null byte.
 const KEYS: &str = include_str!("scripts/read-keys.sh");
 /// Prints some of the stored manifests, each ended by a null byte. It takes the number to leave out, and that to print.
 const EARLIER: &str = include_str!("scripts/earlier-manifests.sh");
 /// So many of the largest manifests fit into one answer.
 const EARLIER_AT_ONCE: usize = 100;
-const HAS_DATA: &str = include_str!("scripts/has-etcd-data.sh");
-const NEWEST_SNAPSHOT: &str = include_str!("scripts/newest-snapshot.sh");
 /// Takes a generation, a digest, seconds and a date. Prints the seconds that are left of a claim in its way, or null.
 const CLAIM: &str = include_str!("scripts/claim.sh");
 
@@ -152,7 +147,7 @@ impl Connection {
 
     /// Appends to the master's copy of the history.
     pub fn record(&self, lines: &str) -> Result {
-        self.output(&["sh", "-c", APPEND, HISTORY], lines.as_bytes()).map(drop)
+        self.output(&["sh", "-c", include_str!("scripts/append.sh"), HISTORY], lines.as_bytes()).map(drop)
     }
 
     /// Returns the manifests that the master has accepted, without their workers.
@@ -176,12 +171,12 @@ impl Connection {
 
     /// Returns whether etcd's data directory has a database and a log.
     pub fn has_data(&self) -> Result<bool> {
-        self.answer(&["sh", "-c", HAS_DATA], &[])
+        self.answer(&["sh", "-c", include_str!("scripts/has-etcd-data.sh")], &[])
     }
 
     /// Returns the digest and the date of the master's newest snapshot.
     pub fn newest_snapshot(&self) -> Result<Option<(Digest, Timestamp)>> {
-        self.answer_within(Limit::of(SLOW), &["sh", "-ec", NEWEST_SNAPSHOT], &[])
+        self.answer_within(Limit::of(SLOW), &["sh", "-ec", include_str!("scripts/newest-snapshot.sh")], &[])
     }
 
     /// Restarts a full member with the raised quota. Returns false if it needs no restart.
@@ -347,7 +342,11 @@ impl Connection {
     }
 
     fn read_within(&self, limit: Limit, path: &str) -> Result<Option<String>> {
-        let text = String::from_utf8(self.output_within(limit, &["sh", "-c", READ, path], &[])?);
+        let text = String::from_utf8(self.output_within(
+            limit,
+            &["sh", "-c", include_str!("scripts/read-file.sh"), path],
+            &[],
+        )?);
         Ok(Some(text.map_err(|why| self.unreadable(format!("{path}: {why}")))?).filter(|text| !text.is_empty()))
     }
 
@@ -376,7 +375,11 @@ impl Connection {
 
     /// Returns whether the host has this `file` with this `digest`.
     pub(super) fn has_file(&self, file: &str, digest: Digest) -> Result<bool> {
-        self.answer_within(Limit::of(SLOW), &["sh", "-c", HAS_FILE, file, &digest.to_string()], &[])
+        self.answer_within(
+            Limit::of(SLOW),
+            &["sh", "-c", include_str!("scripts/has-file.sh"), file, &digest.to_string()],
+            &[],
+        )
     }
 
     /// Streams `content` into `file`, for as long as that makes progress. Only content with this `digest` is kept.

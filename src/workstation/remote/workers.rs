@@ -8,10 +8,8 @@ use quorate_model::kubernetes::workers::{Request, State, Task};
 /// The most logins to workers at once. sshd, as on a jump host, drops logins from the tenth on.
 pub const LOGINS: usize = 8;
 
-const TASK: &str = include_str!("scripts/worker-task.sh");
 /// Prints each trust file's name, text and signatures, each ended by a null byte.
 const TRUST_FILES: &str = include_str!("scripts/trust-files.sh");
-const KUBEADM: &str = include_str!("scripts/read-kubeadm.sh");
 
 /// A trust file that a master has accepted.
 #[derive(Debug)]
@@ -25,7 +23,7 @@ impl Connection {
     /// Has a worker carry out `request`, and returns its state. None if the host lacks a quorate that knows workers.
     pub fn worker(&self, request: &Request) -> Result<Option<State>> {
         let limit = Limit::of(if matches!(request.task, Task::Survey | Task::Reboot(_)) { ORDINARY } else { LONG });
-        match self.answer_within(limit, &["sh", "-c", TASK], &self.json(request)?) {
+        match self.answer_within(limit, &["sh", "-c", include_str!("scripts/worker-task.sh")], &self.json(request)?) {
             Err(Error::TooOld(_)) => Ok(None),
             answer => answer,
         }
@@ -53,8 +51,11 @@ impl Connection {
 
     /// Returns a master's kubeadm, if that has the minor version of `release`.
     pub fn kubeadm_for(&self, release: Version) -> Result<Option<Vec<u8>>> {
-        let program =
-            self.output_within(Limit::of(SLOW), &["sh", "-c", KUBEADM, &format!("v1.{}.", release.minor)], &[])?;
+        let program = self.output_within(
+            Limit::of(SLOW),
+            &["sh", "-c", include_str!("scripts/read-kubeadm.sh"), &format!("v1.{}.", release.minor)],
+            &[],
+        )?;
         Ok(Some(program).filter(|it| !it.is_empty()))
     }
 }

@@ -48,6 +48,16 @@ pub struct Folder<'a> {
     pub accepts_risks: bool,
 }
 
+/// The plan for the workers.
+#[derive(Debug, Default)]
+pub struct Planned {
+    pub entries: Vec<Entry>,
+    /// True if a worker could not be planned for, or in a dry run, is unfit.
+    pub has_failures: bool,
+    /// True if each worker is a fit Node, and nothing is left to do.
+    pub is_settled: bool,
+}
+
 impl<'a> Workers<'a> {
     /// Brings the workers up to date.
     ///
@@ -103,19 +113,28 @@ impl<'a> Workers<'a> {
 
     /// Observes the workers, and plans for the manifest as if the masters had it and ran `kubernetes`. It changes nothing.
     /// Each worker that cannot be planned for, or that is unfit although nothing is due, is named.
-    pub fn plan(&self, folder: Folder<'_>, is_new: bool, kubernetes: Option<Version>) -> Result<Vec<Entry>> {
-        let mut site = if is_new { Site::new(self.manifest(), None) } else { self.site()? };
+    pub fn plan(&self, folder: Folder<'_>, is_new: bool, kubernetes: Option<Version>) -> Result<Planned> {
+        let (site, seen) = std::thread::scope(|scope| {
+            let site = scope.spawn(|| if is_new { Ok(Site::new(self.manifest(), None)) } else { self.site() });
+            let seen = self.observe(&self.listed());
+            (site.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), seen)
+        });
+        let mut site = site?;
         if let Some(fleet) = &mut site.fleet {
             fleet.endpoint = endpoint::wanted(site.manifest, &fleet.settings);
             kubernetes.into_iter().for_each(|to| fleet.servers = vec![to]);
         }
-        let seen = self.observe(&self.listed());
         let mut entries = self.entries(&site, &seen, folder.packages, &Goal::of(site.manifest))?;
         entries.extend(site.removals(folder.listed_before, folder.accepts_risks));
-        if self.masters.is_dry_run && entries::lines(&entries).is_empty() {
+        let is_idle = entries::lines(&entries).is_empty();
+        if self.masters.is_dry_run && is_idle {
             self.check_results(&site, &seen);
         }
-        Ok(entries)
+        let is_fit = |it: &Seen<'_>| it.state().is_some_and(|state| site.check_result(it.worker, state).is_ok());
+        let has_all =
+            site.fleet.is_some() && site.orphans().is_empty() && !seen.is_empty() && self.options.skip.is_empty();
+        let has_failures = !super::locked(&self.failures).is_empty();
+        Ok(Planned { entries, has_failures, is_settled: is_idle && has_all && seen.iter().all(is_fit) })
     }
 
     fn check_results(&self, site: &Site<'_>, seen: &[Seen<'_>]) {

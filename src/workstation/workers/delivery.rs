@@ -1,6 +1,7 @@
 //! Gives a worker the masters' trust files and manifest.
 
 use super::{Workers, locked};
+use crate::bail_as;
 use crate::exit::retry;
 use crate::remote::ssh::Connection;
 use crate::remote::workers::AcceptedTrust;
@@ -103,9 +104,7 @@ impl Workers<'_> {
             let _or_by_its_timer = host.reconcile();
             if let Some(why) = host.status()?.summary.refusal("trust.yaml", delivered) {
                 host.withdraw("trust.yaml")?;
-                return Err(
-                    anyhow!("it refuses version {} of the trust file: {why}", file.version).context(Exit::Refused)
-                );
+                bail_as!(Refused, "it refuses version {} of the trust file: {why}", file.version);
             }
             until("the trust file", &|state| state.trust >= file.version)?;
         }

@@ -14,8 +14,9 @@ mod removal;
 mod roll;
 mod upgrade;
 
-pub use converge::{Folder, Scope};
+pub use converge::{Folder, Planned, Scope};
 
+use crate::bail_as;
 use crate::exit;
 use crate::kubernetes::masters::Masters;
 use crate::kubernetes::with_exit_code;
@@ -89,7 +90,7 @@ impl<'a> Workers<'a> {
     /// `--skip` names no worker.
     pub fn of(masters: &'a Masters, options: &'a Options) -> Result<Self> {
         if let Some(name) = options.skip.iter().find(|name| masters.manifest.worker(name).is_none()) {
-            return Err(anyhow!("--skip: the manifest has no worker '{name}'")).context(Exit::Usage);
+            bail_as!(Usage, "--skip: the manifest has no worker '{name}'");
         }
         let owner =
             format!("{:016x}", getrandom::u64().map_err(|error| anyhow!("cannot draw a random number: {error}"))?);
@@ -184,11 +185,6 @@ impl<'a> Workers<'a> {
 
     fn has_failed(&self, worker: &Worker) -> bool {
         locked(&self.failures).contains_key(worker.name.as_str())
-    }
-
-    /// Returns whether any worker has been named for a failure.
-    pub fn has_failures(&self) -> bool {
-        !locked(&self.failures).is_empty()
     }
 
     /// Ends the command's work on the workers, which has made them `done`.

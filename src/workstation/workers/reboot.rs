@@ -2,6 +2,7 @@
 
 use super::roll::Rolled;
 use super::{Seen, Workers, locked};
+use crate::bail_as;
 use crate::remote::plan::workers::Site;
 use crate::remote::plan::workers::roll::Goal;
 use crate::runner::Steps;
@@ -64,7 +65,7 @@ impl Workers<'_> {
             warnln!(
                 "quorate: all other hosts have rebooted; for each worker above, run 'quorate reboot --on NAME' later"
             );
-            return Err(anyhow!("not every worker was rebooted").context(Exit::Waiting));
+            bail_as!(Waiting, "not every worker was rebooted");
         }
         self.finish("have rebooted")
     }

@@ -3,6 +3,7 @@
 //! Each move follows from the claim and from observation, so any later command carries an interrupted one on.
 
 use super::{Seen, Workers, locked};
+use crate::bail_as;
 use crate::exit::{self, retry};
 use crate::install::Packages;
 use crate::kubernetes::with_exit_code;
@@ -150,8 +151,7 @@ impl Workers<'_> {
         let Ok((reason, state)) = look().map_err(|error| self.fail(name.as_str(), error)) else { return Ok(false) };
         let Some(reason) = reason else { return Ok(is_back) };
         if self.options.approved.as_ref().is_some_and(|all| all.iter().all(|it| it != name.as_str())) {
-            let why = anyhow!("has to reboot {reason}, which the plan did not show; repeat this command");
-            return Err(why.context(Exit::Refused));
+            bail_as!(Refused, "has to reboot {reason}, which the plan did not show; repeat this command");
         }
         plan::check_trials(site, worker, &state)
             .or_else(|error| if reason == Reason::Request { Ok(()) } else { Err(error) })?;
@@ -243,7 +243,7 @@ impl Workers<'_> {
             if !site.is_current(&state) && !claim.is_requested {
                 state = self.deliver(worker, &state)?;
                 if let HostSettings::Reverted(why) = &state.settings {
-                    return Err(anyhow!("it reverted its new network: {why}").context(Exit::Reverted));
+                    bail_as!(Reverted, "it reverted its new network: {why}");
                 }
             }
             if let Some((options, job)) =

@@ -21,6 +21,15 @@ impl Plan {
             || cluster.holders(manifest) < cluster.hosts.len()
             || !unconverged(manifest, cluster).is_empty()
     }
+
+    /// Returns whether all masters have converged on `manifest`, and its delivery would bring them nothing.
+    pub fn is_delivered(&self, manifest: &Manifest, cluster: &Cluster) -> bool {
+        self.steps.iter().filter(|step| step.is_preparation()).eq([&Step::Keep])
+            && !self.steps.iter().any(|step| matches!(step, Step::Restart(_)))
+            && cluster.former.is_empty()
+            && cluster.holders(manifest) == manifest.voters.len()
+            && unconverged(manifest, cluster).is_empty()
+    }
 }
 
 /// Returns the masters that have `manifest` in force and are not known to have converged on it, each with the cause.

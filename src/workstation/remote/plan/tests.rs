@@ -100,6 +100,26 @@ fn a_new_cluster_gets_seeds_and_then_its_seal() {
 }
 
 #[test]
+fn a_delivery_is_left_out_only_if_all_masters_have_converged_on_it() {
+    let (file, edited) = (manifest(&[FORMED]), manifest(&[FORMED, RENAMED]));
+    let mut status = healthy();
+    let settings = json!({ "digest": file.digest, "state": "applied" });
+    (status["at"], status["manifest"], status["hostSettings"]) = (NOW.into(), settings.clone(), settings);
+    for (wanted, phase, masters, expected) in [
+        (&file, "converged", 3, true),
+        (&file, "failed", 3, false),
+        (&file, "converged", 2, false),
+        (&edited, "converged", 3, false),
+    ] {
+        status["phase"] = phase.into();
+        let mut cluster = cluster(wanted, [Some(&file); 3], &status);
+        cluster.hosts.truncate(masters);
+        let plan = super::plan(&folder(wanted), &cluster, NOW.parse().unwrap()).unwrap();
+        assert_eq!(plan.is_delivered(&file, &cluster), expected, "{phase}, {masters}");
+    }
+}
+
+#[test]
 fn only_a_change_is_signed_and_an_interrupted_one_goes_on() {
     let (before, edited) = (manifest(&[FORMED]), manifest(&[FORMED, RENAMED]));
     let (commented, next) = (manifest(&[FORMED, ("\nspec:", "\n# note\nspec:")]), manifest(&[FORMED, RENAMED, SECOND]));
