@@ -40,6 +40,14 @@ pub(super) struct Claim {
     lacks_master: bool,
 }
 
+/// The steps of a run that come after a delivery.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Later {
+    /// One starts an API server, for which the last server's member may be waiting.
+    pub server_follows: bool,
+    pub seal_follows: bool,
+}
+
 struct Target {
     connection: Connection,
     moved: Option<Connection>,
@@ -129,7 +137,7 @@ impl Claim {
         mut self,
         change: &Change,
         bundles: &Bundles,
-        server_follows: bool,
+        Later { server_follows, seal_follows }: Later,
         fence: Option<&Fence>,
     ) -> Result<bool> {
         let (manifest, mut masters) = (&self.manifest, std::mem::take(&mut self.masters));
@@ -164,7 +172,7 @@ impl Claim {
         // A master publishes its generation at the end of a run and reads the others' in the next. Without these two
         // rounds, status would lag until the timers have fired.
         let awaits_restart = exits.contains(&Exit::Pending);
-        for _ in (0..2).filter(|_| !awaits_restart) {
+        for _ in (0..2).filter(|_| !awaits_restart && !seal_follows) {
             let _or_by_timer = in_parallel(&masters, |it| it.moved.as_ref().unwrap_or(&it.connection).reconcile());
         }
         report(manifest, masters.len());

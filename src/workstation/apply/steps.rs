@@ -1,7 +1,7 @@
 //! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
 use super::conclude::Conclusion;
-use super::delivery::{self, Bundles, Claim};
+use super::delivery::{self, Bundles, Claim, Later};
 use super::fence::Fence;
 use super::hosts::Hosts;
 use super::prepare::Prepared;
@@ -89,7 +89,7 @@ impl Change {
             leaving: Vec::new(),
             stale,
             awaits_restart: false,
-            server_follows: false,
+            later: Later::default(),
         };
         let steps: Vec<_> = run.state.plan.steps.iter().filter(|step| !step.is_preparation()).cloned().collect();
         let (masters, rest) =
@@ -141,8 +141,7 @@ struct Run<'a, 'key> {
     stale: Vec<NodeName>,
     /// True when the members wait for a skipped master before they restart.
     awaits_restart: bool,
-    /// True while a later step starts an API server, for which the last server's member may be waiting.
-    server_follows: bool,
+    later: Later,
 }
 
 impl Run<'_, '_> {
@@ -151,7 +150,11 @@ impl Run<'_, '_> {
         let (mut result, mut may_revoke) = (Ok(()), false);
         let mut keys = Ok(());
         for (at, step) in steps.iter().enumerate() {
-            self.server_follows = steps[at + 1..].iter().any(Step::starts_server);
+            let rest = &steps[at + 1..];
+            self.later = Later {
+                server_follows: rest.iter().any(Step::starts_server),
+                seal_follows: rest.contains(&Step::Seal),
+            };
             if result.is_ok() && matches!(step, Step::RecoveryKeys(_)) {
                 // Its failure must not hold up a delivery, which may be a repair.
                 keys = self.take(step);
@@ -242,7 +245,7 @@ impl Run<'_, '_> {
             Step::Revoke(_) => self.revoke()?,
             preparation => anyhow::bail!("'{preparation}' is a part of the delivery"),
         }
-        if self.awaits_restart && step.starts_server() && !self.server_follows && change.skip.is_empty() {
+        if self.awaits_restart && step.starts_server() && !self.later.server_follows && change.skip.is_empty() {
             self.observe()?;
             self.deliver()?;
         }
@@ -317,7 +320,7 @@ impl Run<'_, '_> {
             }
         }
         self.stale.clear();
-        self.awaits_restart = claim.deliver(self.change, &bundles, self.server_follows, fence.as_ref())?;
+        self.awaits_restart = claim.deliver(self.change, &bundles, self.later, fence.as_ref())?;
         let mut supplied = std::mem::take(&mut self.state.plan.supplies);
         supplied.retain(|_, supply| supply.changes());
         if supplied.is_empty() {

@@ -84,7 +84,7 @@ pub fn progress(status: &Summary, manifest: &Manifest, delivered: Timestamp) -> 
     let is_forming = !matches!(manifest.etcd, quorate_model::manifest::EtcdPhase::Formed { .. });
     let is_expected = |it: &Finding| {
         (it.verdict == "degraded" && EXPECTED.iter().any(|code| it.code == code.name()))
-            || it.code == Code::NoSpare.name()
+            || [Code::NoSpare, Code::GenerationsDiffer].iter().any(|code| it.code == code.name())
             || (is_forming && it.code == Code::NoQuorum.name())
             || (status.phase == "converging" && it.code == Code::CertificateUnusable.name())
     };
@@ -170,6 +170,7 @@ mod tests {
             "findings": [
                 { "code": quorate_base::code::Code::ProbeFailing, "verdict": "degraded", "what": "the probe fails" },
                 { "code": Code::NoSpare, "verdict": "converging", "what": "no spare left" },
+                { "code": Code::GenerationsDiffer, "verdict": "waiting", "what": "m1 runs generation 1" },
                 { "verdict": "converging", "what": "start etcd", "why": "m1 has not formed a cluster" },
             ],
         });

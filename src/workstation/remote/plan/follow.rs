@@ -59,7 +59,8 @@ pub(super) fn last_server<'a>(file: &Manifest, cluster: &'a Cluster) -> Option<&
     (!others.any(|it| works(it, Summary::vouches_for))).then_some(&leaving.name)
 }
 
-/// Returns the control planes that have run on the cluster which `file` gives up.
+/// Returns the control planes that have run on the cluster which `file` gives up. The VIP's holder comes last, so
+/// that the VIP moves only to a restarted one.
 fn on_lost_cluster(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> {
     let is_lost = |had: &Manifest| match &file.etcd {
         EtcdPhase::Recovery(_) => true,
@@ -73,7 +74,12 @@ fn on_lost_cluster(file: &Manifest, cluster: &Cluster) -> Option<Vec<NodeName>> 
     let stale = cluster
         .in_force()
         .filter(|(host, found)| is_owed(host) || (is_lost(&found.manifest) && has_control_plane(host)));
-    names(stale.map(|(host, _)| host).filter(|host| !lacks_control_plane(host)))
+    let mut stale: Vec<_> = stale.map(|(host, _)| host).filter(|host| !lacks_control_plane(host)).collect();
+    stale.sort_by_key(|host| match &file.etcd {
+        EtcdPhase::Recovery(order) => order.from == host.master.name,
+        _ => host.status().is_some_and(|status| status.sees_serving(host.master.name.as_str())),
+    });
+    names(stale.into_iter())
 }
 
 fn has_control_plane(host: &Host) -> bool {

@@ -102,9 +102,7 @@ fn a_new_cluster_gets_seeds_and_then_its_seal() {
 #[test]
 fn a_delivery_is_left_out_only_if_all_masters_have_converged_on_it() {
     let (file, edited) = (manifest(&[FORMED]), manifest(&[FORMED, RENAMED]));
-    let mut status = healthy();
-    let settings = json!({ "digest": file.digest, "state": "applied" });
-    (status["at"], status["manifest"], status["hostSettings"]) = (NOW.into(), settings.clone(), settings);
+    let mut status = converged_on(&file);
     for (wanted, phase, masters, expected) in [
         (&file, "converged", 3, true),
         (&file, "failed", 3, false),
@@ -280,8 +278,9 @@ fn kubernetes_is_configured_for_a_new_name_and_until_no_master_reports_drift() {
 fn a_repeated_apply_makes_up_for_the_restart_after_a_recovery() {
     let (file, mut status) = (manifest(&[FORMED]), healthy());
     status["kubernetes"] = json!({ "unfinished": ["restart"] });
+    status["masters"] = json!([{ "name": "m1", "vrrp": "active", "health": "healthy" }]);
     let sealed = cluster(&file, [Some(&file); 3], &status);
-    assert_eq!(plan(&folder(&file), &sealed), Ok(vec![Keep, Deliver, Step::Restart(names("m1 m2 m3"))]));
+    assert_eq!(plan(&folder(&file), &sealed), Ok(vec![Keep, Deliver, Step::Restart(names("m2 m3 m1"))]));
 }
 
 fn converged_on(file: &Manifest) -> Value {
