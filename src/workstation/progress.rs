@@ -10,7 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
-const SILENT_SECONDS: usize = 9;
+/// The first wait may be noted only after two seconds.
+const SILENT_SECONDS: usize = 7;
 const MOST_LINES: usize = 10;
 
 /// The line of each [`Wait`] with its thread, the latest last.

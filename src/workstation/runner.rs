@@ -21,7 +21,7 @@ pub fn show(steps: impl IntoIterator<Item = impl Display>) {
 }
 
 /// Announces step `number` of `count`, and takes it.
-pub fn take<T>(number: usize, count: usize, step: &str, act: impl FnOnce() -> T) -> T {
+pub fn take<T>((number, count): (usize, usize), step: &str, act: impl FnOnce() -> T) -> T {
     let (is_part, mut wait) = (IS_IN_STEP.replace(true), Wait::default());
     if !is_part {
         count_step(number, count);
@@ -57,7 +57,7 @@ impl<'a> Steps<'a> {
         }
         for ((hosts, what, act), number) in self.0.into_iter().zip(1..) {
             let start = now();
-            take(number, count, &format!("{hosts}  {what}"), act)
+            take((number, count), &format!("{hosts}  {what}"), act)
                 .inspect_err(|_| warnln!("quorate: stopped at {hosts}; fix the cause below and repeat this command"))?;
             sayln!("{hosts}  done after {} s", now().duration_since(start).as_secs());
         }

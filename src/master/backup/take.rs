@@ -441,8 +441,12 @@ fn alone(path: &Path) -> Result<Flock<File>, DurableError> {
 
 /// Returns how the backups stood when this master last looked; none where it never did, or no program of this version.
 pub fn state(paths: &Paths) -> Option<State> {
-    let copy = fs::read(paths.backup_copy()).ok().and_then(|text| sanitize::json(&text).ok());
-    Some(State { copy, ..read_json(&paths.backup_state())? })
+    Some(State { copy: outside_copy(paths), ..read_json(&paths.backup_state())? })
+}
+
+/// Returns the newest copy that a workstation has announced.
+pub fn outside_copy(paths: &Paths) -> Option<quorate_model::protocol::BackupCopy> {
+    fs::read(paths.backup_copy()).ok().and_then(|text| sanitize::json(&text).ok())
 }
 
 fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {

@@ -52,11 +52,11 @@ impl Local<'_> {
             false => Err(Error::Failed(format!("the node {name} is not Ready"))),
         })?;
         let witness = self.witness()?;
-        self.start_new_pods(upgrade, witness.as_ref())?;
-        self.run_upgrade(
-            upgrade,
-            if upgrade.is_first { &["upgrade", "apply", "--yes"] } else { &["upgrade", "node"] },
-        )?;
+        let has_started = self.start_new_pods(upgrade, witness.as_ref())?;
+        let mut words = if upgrade.is_first { vec!["upgrade", "apply", "--yes"] } else { vec!["upgrade", "node"] };
+        // The checks have passed in 'prepare'. One waits only 15 s for a controller manager that has no lease yet.
+        words.extend(has_started.then_some("--skip-phases=preflight"));
+        self.run_upgrade(upgrade, &words)?;
         work::sync(self.paths)?;
         if pods::oldest(self.paths)? != Some(upgrade.to) {
             let check = "check kubernetesVersion in the ConfigMap kubeadm-config, and your patches";
@@ -70,15 +70,18 @@ impl Local<'_> {
     }
 
     /// Starts the new release's pods ahead of kubeadm, which waits for kubelet's slow report of each in turn. kubeadm then
-    /// finds its own files in place. If one fails, the earlier pods come back.
-    fn start_new_pods(&self, upgrade: Upgrade, witness: Option<&Witness>) -> Result {
+    /// finds its own files in place. If one fails, the earlier pods come back. Returns false if it leaves them to kubeadm.
+    fn start_new_pods(&self, upgrade: Upgrade, witness: Option<&Witness>) -> Result<bool> {
         self.refresh()?;
-        let Some(settings) = self.stored()?.after_upgrade(&self.settings()?, upgrade) else { return Ok(()) };
+        // kubeadm keeps the address and the port of the running server.
+        let is_listed = pods::read(self.paths, pods::API_SERVER)?.is_some_and(|it| self.site.is_endpoint_of(&it));
+        let settings = self.stored()?.after_upgrade(&self.settings()?, upgrade);
+        let Some(settings) = settings.filter(|_| is_listed) else { return Ok(false) };
         let (stage, configuration) = (self.stage()?, self.site.init_with(&settings.of(CLUSTER), &settings, &[]));
         // 'kubeadm init' refuses some settings that an upgrade accepts, such as a feature gate that has ended.
         if let Err(error) = programs::stage_pods(self.paths, kubeadm(upgrade), &configuration, stage.path()) {
             programs::report(format_args!("kubeadm restarts the components in turn: {error}"));
-            return Ok(());
+            return Ok(false);
         }
         // kubeadm renews only the certificates of the pods that it replaces.
         self.sign(&["certs", "renew", "all"])?;
@@ -96,7 +99,7 @@ impl Local<'_> {
             .and_then(|()| self.replace_pods(others, || others.iter().try_for_each(write), || self.health()));
         started.or_else(|error| work::restore_pods(self.paths, Work::Upgrade).and(Err(error)))?;
         // kubeadm upgrades the add-ons once kubelets have reported the new release for all API servers.
-        programs::wait(|| self.reported_health_of(server))
+        programs::wait(|| self.reported_health_of(server)).map(|()| true)
     }
 
     fn run_upgrade(&self, upgrade: Upgrade, words: &[&str]) -> Result {

@@ -93,6 +93,8 @@ impl StatusWriter<'_> {
         }));
         status.image_built_at = crate::intake::trust_files::image_built_at(self.paths);
         status.host_settings = crate::host::store::report(self.paths);
+        // The copy may be there before this master's first look at its store.
+        status.backup.iter_mut().for_each(|backup| backup.copy = take::outside_copy(self.paths));
         let place = cluster.and_then(|cluster| Some((cluster.manifest, cluster.me?)));
         status.kubernetes = sanitize::document(crate::kubernetes::observe(self.paths, place));
         if let Some((plane, cluster)) = status.kubernetes.as_mut().zip(cluster) {

@@ -278,6 +278,12 @@ impl Site<'_> {
         format!("https://{}", std::net::SocketAddr::new(master.address, self.port()))
     }
 
+    /// Returns whether this API `server` has the manifest's address and port.
+    pub fn is_endpoint_of(&self, server: &Value) -> bool {
+        let has = |flag, value: String| super::pod::flag(server, flag) == Some(&value);
+        has("advertise-address", self.me.address.to_string()) && has("secure-port", self.port().to_string())
+    }
+
     fn port(&self) -> u16 {
         api::port(self.manifest)
     }

@@ -137,6 +137,11 @@ fn init_and_join_get_both_addresses_and_keep_the_users_settings() {
         assert_eq!(documents(&text).unwrap()[0]["nodeRegistration"]["kubeletExtraArgs"], flags);
         assert!(text.contains(r#""advertiseAddress":"10.20.0.11""#), "{text}");
     }
+    for (address, port, is_own) in [("10.20.0.11", 6443, true), ("10.30.0.11", 6443, false), ("10.20.0.11", 443, false)]
+    {
+        let command = [format!("--advertise-address={address}"), format!("--secure-port={port}")];
+        assert_eq!(site.is_endpoint_of(&json!({ "spec": { "containers": [{ "command": command }] } })), is_own);
+    }
     assert_eq!(given.upgrade(v(35))["node"]["patches"]["directory"], "/p");
 }
 

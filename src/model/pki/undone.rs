@@ -87,7 +87,7 @@ impl PendingWork {
                 "save the output of 'quorate enrol' there as {name}.csr, run 'quorate pki sign {name}.csr --anew {name}', \
                  and repeat this command"
             ),
-            Self::Skipped(_) => "repeat this command once it answers, or replace it".into(),
+            Self::Skipped(_) => "repeat this command without --skip once it answers, or replace it".into(),
             Self::Step(_) => format!("{APPLY} while all masters answer"),
             Self::Restart => "they do so once the skipped master is back or replaced".into(),
         }

@@ -71,16 +71,14 @@ impl<'a> Hosts<'a> {
     }
 
     pub fn show(&self) {
-        let Plan { installs, upgrades, notes, .. } = &self.plan;
+        let Plan { installs, upgrades, notes, waiting, .. } = &self.plan;
         let firewalls = self.firewalls_to_open();
-        sayln!(
-            "packages:{}",
-            if installs.len() + upgrades.len() + firewalls.len() > 0 { "" } else { " nothing to do" }
-        );
+        let is_idle = installs.len() + upgrades.len() + firewalls.len() + waiting.len() == 0;
+        sayln!("packages:{}", if is_idle { " nothing to do" } else { "" });
         firewalls.iter().for_each(|(target, firewall)| sayln!("  - open {firewall} on {}", target.master.name));
         installs.iter().chain(upgrades).for_each(|job| sayln!("  - {job}"));
         self.plan.risks().iter().for_each(|risk| sayln!("  risk: {risk}"));
-        notes.iter().for_each(|note| sayln!("  note: {note}"));
+        notes.iter().chain(&self.plan.postponed()).for_each(|note| sayln!("  note: {note}"));
         sayln!("");
     }
 

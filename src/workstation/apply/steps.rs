@@ -67,7 +67,9 @@ impl Change {
         if state.needs_ca() {
             state.directory = issuer::unlock(state.directory.clone(), state.manifest())?;
         }
-        let signed = state.signed.take().map_or_else(|| signer.sign(&state.draft), Ok)?;
+        let sign =
+            || runner::take(state.plan.place_of(&Step::Sign), &Step::Sign.to_string(), || signer.sign(&state.draft));
+        let signed = state.signed.take().map_or_else(sign, Ok)?;
         let hosts = state.cluster.hosts.iter();
         let moves = hosts.filter_map(|host| Some((host.master.address, host.moved.as_ref()?.known_as?)));
         let login = Login { moves: moves.collect(), ..self.login.clone() };
@@ -174,6 +176,9 @@ impl Run<'_, '_> {
                 false => not_done!("{undone}"),
             }
         }
+        if let Some(work) = self.state.packages.as_ref().and_then(|it| it.plan.postponed()) {
+            warnln!("{NOT_DONE}{work}; repeat this command without --skip once all masters answer");
+        }
         result.and(keys)?;
         let Draft { path, text, .. } = Draft::read(&self.change.file)?;
         if !covers(&signature_of(&path)?, &text) {
@@ -184,9 +189,7 @@ impl Run<'_, '_> {
     }
 
     fn take(&mut self, step: &Step) -> Result<()> {
-        let all = self.state.plan.steps.iter().filter(|step| !step.is_preparation());
-        let number = all.clone().position(|it| it == step).unwrap_or_default() + 1;
-        runner::take(number, all.count(), &step.to_string(), || self.act(step))
+        runner::take(self.state.plan.place_of(step), &step.to_string(), || self.act(step))
     }
 
     fn act(&mut self, step: &Step) -> Result<()> {
@@ -205,12 +208,12 @@ impl Run<'_, '_> {
                 packages.map_or(Ok(()), |it| it.upgrade_kubernetes(&self.masters(), false))?
             }
             Step::UpgradePackages(_) if packages.is_some_and(|it| it.plan.upgrades_first) => {
-                packages.map_or(Ok(()), |it| it.upgrade(&self.masters()))?;
+                packages.map_or(Ok(()), |it| it.upgrade(&self.masters(), it.plan.control_plane.is_some()))?;
             }
             Step::UpgradePackages(_) => {
                 self.observe()?;
                 Hosts::plan(self.after, &self.signed.manifest, &self.state.cluster)?
-                    .map_or(Ok(()), |it| it.upgrade(&self.masters()))?;
+                    .map_or(Ok(()), |it| it.upgrade(&self.masters(), false))?;
             }
             Step::Workers if self.state.are_workers_settled && !self.state.has_drift => {
                 let count = self.signed.manifest.workers.len();
@@ -291,12 +294,10 @@ impl Run<'_, '_> {
     }
 
     fn deliver(&mut self) -> Result<()> {
-        if self.is_delivered() {
-            // Their status may be half a minute old.
-            let _status_shows_a_failure = in_parallel(&self.state.cluster.hosts, |host| host.connection.reconcile());
-            self.observe()?;
-        }
-        if self.is_delivered() {
+        // Only the status of a run that has just ended counts.
+        let is_fresh = self.is_delivered()
+            && in_parallel(&self.state.cluster.hosts, |host| host.connection.reconcile()).iter().all(Result::is_ok);
+        if is_fresh && self.observe().map(|()| self.is_delivered())? {
             self.awaits_restart = false;
             self.commit()?;
             delivery::report(&self.signed.manifest, self.state.cluster.hosts.len());

@@ -30,13 +30,12 @@ impl Hosts<'_> {
         if is_dry_run { Ok(()) } else { self.stage(&self.plan.upgrades).and_then(|()| steps.run(false)) }
     }
 
-    /// Carries out the plan's upgrades, and stops at the first failure.
-    pub fn upgrade(&self, masters: &Masters) -> Result<()> {
+    /// Carries out the plan's upgrades, and stops at the first failure. An upgrade of the control plane `has_staged` them.
+    pub fn upgrade(&self, masters: &Masters, has_staged: bool) -> Result<()> {
         if self.plan.upgrades.is_empty() {
             return Ok(());
         }
-        // An upgrade of the control plane has staged them.
-        if self.plan.control_plane.is_none() {
+        if !has_staged {
             self.stage(&self.plan.upgrades)?;
         }
         if let Some(first) = self.plan.saves_snapshot() {

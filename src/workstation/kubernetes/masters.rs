@@ -101,19 +101,17 @@ impl Masters {
         if nodes.is_empty() && addresses.is_empty() {
             return Ok(());
         }
-        let ask = |name| -> Result<Vec<_>> {
-            let (master, all) = (self.to(name)?, self.ask_once::<Vec<Node>>(name, Step::Nodes)?);
-            let masters = all.into_iter().filter(|it| addresses.iter().any(|own| it.addresses.contains(own)));
-            let nodes: Vec<_> = masters.map(|it| it.name).chain(nodes.clone()).collect();
-            let budgets = master.api_object(eviction::BUDGETS)?;
-            let pods = |node| master.api_object(&format!("/api/v1/pods?fieldSelector=spec.nodeName={node}"));
-            let found = at_most(4, &nodes, |node| Ok(eviction::obstacle(node, &pods(node.clone())?, &budgets)));
-            found.into_iter().filter_map(Result::transpose).collect()
-        };
-        let Some(obstacles) = self.servers().find_map(|name| ask(name).ok()) else {
+        let listed = self.servers().find_map(|name| Some((name, self.ask_once::<Vec<Node>>(name, Step::Nodes).ok()?)));
+        let Some((name, all)) = listed else {
             warnln!("not checked: what would block a drain, because the API does not answer");
             return Ok(());
         };
+        let masters = all.into_iter().filter(|it| addresses.iter().any(|own| it.addresses.contains(own)));
+        let (master, nodes): (_, Vec<_>) = (self.to(name)?, masters.map(|it| it.name).chain(nodes).collect());
+        let budgets = master.api_object(eviction::BUDGETS)?;
+        let pods = |node| master.api_object(&format!("/api/v1/pods?fieldSelector=spec.nodeName={node}"));
+        let found = at_most(4, &nodes, |node| Ok(eviction::obstacle(node, &pods(node.clone())?, &budgets)));
+        let obstacles = found.into_iter().filter_map(Result::transpose).collect::<Result<Vec<_>>>()?;
         obstacles.iter().for_each(|why| warnln!("{}", sanitize::line(why)));
         let why = anyhow!("no host was changed; fix the causes above, or add '--skip NAME' for a listed worker");
         if obstacles.is_empty() { Ok(()) } else { Err(why).context(Exit::Refused) }

@@ -72,6 +72,8 @@ pub struct Facts {
     pub maintenance: Option<String>,
     /// The versions of its static pods; none for an image without one.
     pub control_plane: Vec<Option<Version>>,
+    /// An upgrade of its control plane has begun and not ended.
+    pub has_unfinished_upgrade: bool,
     /// The version of its running etcd, or else of the installed one.
     pub etcd: Option<String>,
     /// The units that still run a program which a package has replaced.
@@ -142,6 +144,7 @@ impl Facts {
             control_plane: all("control-plane")
                 .map(|image| Version::within(image.trim_end_matches(['"', '\''])))
                 .collect(),
+            has_unfinished_upgrade: first("unfinished-upgrade").is_some(),
             etcd: first("etcd").map(sanitize::line),
             stale: all("stale").map(sanitize::line).collect(),
         }

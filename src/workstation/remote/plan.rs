@@ -159,6 +159,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Returns the number of `step`, and the count of all.
+    pub fn place_of(&self, step: &Step) -> (usize, usize) {
+        (self.steps.iter().take_while(|it| *it != step).count() + 1, self.steps.len())
+    }
+
     /// Adds the step that gives a master the trust files which the others have.
     pub fn catch_up_trust(&mut self) {
         if !self.steps.contains(&Step::Trust) {

@@ -64,7 +64,7 @@ import() {
     version=${2:-$(on "$1" kubeadm version -o short)}
     local -x KUBE_VERSION=${version#v}
     for archive in "$("$kit/../node" --kept)/images.tar" "$("$kit/images")"; do
-        [[ $1 = "$worker" && $archive = */images.tar ]] || on "$1" ctr -n k8s.io images import - <"$archive" >/dev/null
+        [[ $1 = "$worker" && $archive = */images.tar ]] || on "$1" ctr -n k8s.io images import --local - <"$archive" >/dev/null
     done
 }
 

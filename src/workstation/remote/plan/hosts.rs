@@ -6,6 +6,7 @@ mod versions;
 use super::packages::{Kind, Package, choose, kubelet_on};
 use crate::remote::facts::Facts;
 use crate::remote::packages::UPGRADE_REASON;
+use quorate_base::ident::NodeName;
 use quorate_model::kubernetes::Node;
 use quorate_model::kubernetes::version::Version;
 use quorate_model::manifest::host::joined;
@@ -48,7 +49,8 @@ impl Target {
     }
 
     fn is_upgrading_kubernetes(&self) -> bool {
-        self.facts.maintenance.as_deref() == Some(quorate_model::kubernetes::UPGRADE_REASON)
+        self.facts.has_unfinished_upgrade
+            || self.facts.maintenance.as_deref() == Some(quorate_model::kubernetes::UPGRADE_REASON)
     }
 
     /// Returns whether an upgrade of its packages was interrupted.
@@ -132,6 +134,8 @@ pub struct Plan {
     /// The step that cannot be undone.
     pub risk: Option<String>,
     pub notes: Vec<String>,
+    /// The masters whose upgrade waits for one that is skipped.
+    pub waiting: Vec<NodeName>,
 }
 
 impl Plan {
@@ -139,6 +143,13 @@ impl Plan {
     pub fn saves_snapshot(&self) -> Option<&Target> {
         let first = &self.upgrades.first()?.target;
         (self.risk.is_some() && !first.is_midway() && !first.has_lost_etcd()).then_some(first)
+    }
+
+    /// Returns the work that this run leaves.
+    pub fn postponed(&self) -> Option<String> {
+        let names = joined(&self.waiting, ", ");
+        (!names.is_empty())
+            .then(|| format!("the packages of {names} are not upgraded, because that needs every master"))
     }
 
     /// Returns the masters whose nodes are drained.
@@ -192,7 +203,7 @@ pub fn plan(manifest: &Manifest, folder: &[Package], targets: &[Target]) -> Resu
         } else if !is_due && !target.is_midway() {
             continue;
         } else if targets.len() < manifest.voters.len() {
-            plan.notes.push(format!("{name} is not upgraded, because that needs every master"));
+            plan.waiting.push(name.clone());
             continue;
         } else {
             plan.risk = plan.risk.or_else(|| versions::risk(&job));

@@ -45,6 +45,7 @@ for place in /var/lib/etcd/member /var/lib/quorate-etcd/member /etc/kubernetes/p
 done
 [ ! -e /var/lib/quorate/manifests/current/manifest.yaml ] || echo manifest
 [ ! -e /var/lib/quorate/maintenance.json ] || echo "maintenance $(tr -d '\n' </var/lib/quorate/maintenance.json)"
+[ ! -e /var/lib/quorate/kubernetes/upgrade.json ] || echo unfinished-upgrade
 grep -hs 'image: .*kube-\(apiserver\|controller-manager\)' /etc/kubernetes/manifests/*.yaml | sed 's/^/control-plane /'
 
 etcd=/usr/libexec/quorate/etcd

@@ -82,7 +82,7 @@ impl World {
                 planned.extend(events(kind).filter(|_| work.contains(words)));
             }
             possible.extend(events("reboot").filter(|_| work.contains("finish its roll")));
-            let is_preparation = ["create", "raise", "sign", "issue", "install this", "stop all writes"];
+            let is_preparation = ["create", "raise", "sign nothing", "issue", "install this", "stop all writes"];
             if !step.starts_with('w') && !is_preparation.iter().any(|it| step.starts_with(it)) {
                 assert!(lines.any(|line| line == *step), "law: each step is taken, in its order: {step}");
             }
@@ -116,9 +116,37 @@ fn a_pod_that_would_stop_a_drain_is_found_before_any_host_changes() {
         assert!(code == 3 && said.contains("cannot drain w2") && said.contains("delete pod debug"), "{said}");
         assert!(world.states() == before && world.masters.workers.lock().unwrap().cordoned().is_empty());
     }
+    world.site.write("w1/pods.json", "an error page");
+    assert!(world.run("a", "quorate reboot --all").0 != 0 && world.states() == before);
+    world.site.run("rm w1/pods.json");
     let said = world.must("a", "quorate reboot --all --skip w2 --dry-run");
     assert!(said.contains("- m3: evict its pods and reboot\n  - w1: drain and reboot\n"), "{said}");
     assert!(world.states() == before);
+}
+
+#[test]
+fn an_upgrade_beside_a_skipped_master_is_named_as_not_done() {
+    let world = World::with_workers(1);
+    world.build_packages(1);
+    let said = world.run("a", "quorate apply --key ../key --packages ../packages --yes --skip m3").1;
+    assert!(
+        said.contains("not done: the packages of m1, m2 are not upgraded") && !said.contains("nothing to do"),
+        "{said}"
+    );
+}
+
+#[test]
+fn an_unchanged_manifest_is_delivered_again_only_if_reconcile_does_not_run() {
+    let world = World::with_workers(1);
+    for (systemctl, deliveries) in [("true", "0"), ("false", "3")] {
+        world.site.run(&format!("rm -f m?/run/quorate/drop/*; ln -sf /bin/{systemctl} bin/systemctl"));
+        let said = world.must("a", "quorate apply --key ../key");
+        assert!(
+            said.contains("in force on 3 of 3 masters") && said.contains("1 of 1 workers are up to date"),
+            "{said}"
+        );
+        assert_eq!(world.must(".", "find m? -path '*/drop/manifest.yaml' | wc -l").trim(), deliveries);
+    }
 }
 
 #[test]

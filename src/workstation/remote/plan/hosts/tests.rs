@@ -63,7 +63,7 @@ fn a_host_gets_what_it_lacks_and_an_interrupted_one_goes_first() {
 #[test]
 fn with_a_master_skipped_new_hosts_are_installed_and_none_is_upgraded() {
     let plan = plan(&manifest(&[FORMED]), &folder(NEXT), &targets([RUNNING, "", ""])[..2]).unwrap();
-    assert_eq!((names(&plan.installs), plan.upgrades.len(), plan.notes.len()), ("m2:4".into(), 0, 1));
+    assert_eq!((names(&plan.installs), plan.upgrades.len(), plan.waiting.len()), ("m2:4".into(), 0, 1));
 }
 
 #[test]
@@ -184,6 +184,7 @@ fn a_newer_kubernetes_upgrades_the_control_planes_before_the_packages() {
         ("1.36.9", [RUNNING; 3], true, 0),
         ("1.37.3", [done, RUNNING, done], true, 3),
         ("1.37.3", [done, done, &interrupted], true, 3),
+        ("1.37.3", [done, done, &format!("unfinished-upgrade\n{done}")], true, 3),
         ("1.37.3", [done; 3], false, 3),
     ] {
         let packages = planned(["0.7.0", "3.6.16", version], lines).unwrap();
