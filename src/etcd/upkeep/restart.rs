@@ -11,6 +11,7 @@ use crate::service::settings::record;
 use crate::{CareStep, Desired, Observed};
 use quorate_base::code::Code;
 use quorate_base::plan::Plan;
+use quorate_model::manifest::EtcdPhase;
 use quorate_model::manifest::scalar::Size;
 use quorate_system::systemd::{Unit, UnitAction, Verb};
 use std::time::Duration;
@@ -88,6 +89,12 @@ pub(super) fn start(plan: &mut Plan<crate::Action>, desired: &Desired, seen: &Ob
         "it records the settings that the member runs with",
     );
     plan.step(unit(Verb::Start), WHY);
+}
+
+/// Returns whether the API server has to reconnect after its member's stop. In a recovery, one that `owes_restart` gets
+/// new connections by that restart.
+pub fn needs_reconnection(desired: &Desired, owes_restart: bool) -> bool {
+    !(owes_restart && matches!(desired.phase, EtcdPhase::Recovery(_)))
 }
 
 /// Returns how long an API server may take to reach its member again after an `outage`. It has one gRPC connection for

@@ -441,7 +441,7 @@ fn alone(path: &Path) -> Result<Flock<File>, DurableError> {
 
 /// Returns how the backups stood when this master last looked; none where it never did, or no program of this version.
 pub fn state(paths: &Paths) -> Option<State> {
-    Some(State { copy: outside_copy(paths), ..read_json(&paths.backup_state())? })
+    read_json(&paths.backup_state())
 }
 
 /// Returns the newest copy that a workstation has announced.

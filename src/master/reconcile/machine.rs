@@ -312,9 +312,10 @@ impl Host for LinuxHost {
         self.outlook = None;
         match action {
             Action::Vrrp(vip::Action::Unit(unit)) | Action::Etcd(etcd::Action::Unit(unit)) => {
-                // After a recovery, the API server gets new connections by its restart.
-                let keeps_server = desired.api().is_some() && !self.paths.kubernetes_stale().exists();
-                if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop) && keeps_server {
+                if (unit.unit, unit.verb) == (Unit::Etcd, Verb::Stop)
+                    && desired.api().is_some()
+                    && upkeep::restart::needs_reconnection(&desired.etcd(), self.paths.kubernetes_stale().exists())
+                {
                     self.member_stopped = Some(Instant::now());
                 }
                 self.unit_action(*unit, progress).await?;

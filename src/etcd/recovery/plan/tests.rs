@@ -426,3 +426,11 @@ fn any_quorum_stops_a_recovery_and_only_that_of_the_lost_cluster_refutes_it() {
         assert_eq!(found.map(|it| it.refutes_order), expected, "{read:?}, {running} running");
     }
 }
+
+#[test]
+fn only_a_recovery_that_restarts_the_api_server_skips_the_wait_for_its_reconnection() {
+    use crate::upkeep::restart::needs_reconnection;
+    assert!(!needs_reconnection(&directive(1, true), true));
+    assert!(needs_reconnection(&directive(1, true), false));
+    assert!(needs_reconnection(&desired(), true));
+}
