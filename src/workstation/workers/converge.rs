@@ -253,11 +253,12 @@ impl<'a> Workers<'a> {
         Ok((state, has_joined))
     }
 
-    /// Waits until the Node exists, and with `is_ready` until it is Ready.
+    /// Waits until the Node exists, and with `is_ready` until it takes pods.
     fn await_node(&self, worker: &Worker, node: &str, is_ready: bool, limit: Duration) -> Result<()> {
         let name = &worker.name;
         retry(limit, || {
-            let found = self.call::<Option<WorkerNode>>(Call::Node(node.into()))?.filter(|it| it.is_ready || !is_ready);
+            let found =
+                self.call::<Option<WorkerNode>>(Call::Node(node.into()))?.filter(|it| it.takes_pods() || !is_ready);
             found.map(drop).with_context(|| format!("{name}  is not Ready yet")).context(Exit::Waiting)
         })
     }

@@ -85,6 +85,12 @@ impl WorkerNode {
         }
     }
 
+    /// Returns whether it is Ready and Kubernetes has lifted its taints for a node that is not, which happens later.
+    pub fn takes_pods(&self) -> bool {
+        let keys = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+        self.is_ready && !self.marks.taints.iter().any(|it| it.effect == "NoSchedule" && keys.contains(&&*it.key))
+    }
+
     /// Returns the merge patch that gives it `wanted`; none if it has that. The patch replaces the whole list of taints, so
     /// it needs the Node's resource version.
     pub fn patch(&self, wanted: &Listing) -> Option<Value> {

@@ -182,7 +182,7 @@ pub fn next(claim: &Claim, state: Option<&State>, node: Option<&WorkerNode>) -> 
         Move::Leave
     } else if state.image.as_ref().is_some_and(|it| it.is_on_trial) {
         Move::Wait("has booted, and its image is on trial")
-    } else if node.is_none_or(|node| node.boot != state.boot || (claim.awaits_ready && !node.is_ready)) {
+    } else if node.is_none_or(|node| node.boot != state.boot || (claim.awaits_ready && !node.takes_pods())) {
         Move::Wait("has booted, and is not Ready yet")
     } else {
         claim.image.clone().filter(|wanted| runs.is_some_and(|runs| runs < wanted)).map_or(Move::Return, Move::FellBack)

@@ -179,10 +179,14 @@ fn a_worker_returns_once_kubelet_is_ready_in_its_new_boot_and_the_image_is_bless
     let image = |runs, is_on_trial| json!({ "image": { "runs": runs, "is_on_trial": is_on_trial, "slot": "ready" } });
     let (ready, mut unready) = (node("w1", 21, None), node("w1", 21, None));
     unready.node.is_ready = false;
+    let mut tainted = ready.clone();
+    let taint = json!({ "key": "node.kubernetes.io/not-ready", "effect": "NoSchedule" });
+    tainted.marks.taints.push(serde_json::from_value(taint).unwrap());
     for (change, node, expected) in [
         (json!({ "boot": "old" }), &ready, Some(Move::Leave)),
         (image("2", true), &ready, None),
         (image("2", false), &unready, None),
+        (image("2", false), &tainted, None),
         (image("2", false), &WorkerNode { boot: "old".into(), ..ready.clone() }, None),
         (image("2", false), &ready, Some(Move::Return)),
         (image("1", false), &ready, two.map(Move::FellBack)),
