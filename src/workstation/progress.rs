@@ -61,6 +61,11 @@ impl Wait {
     }
 }
 
+/// Returns whether this thread has said what it waits for.
+pub(crate) fn is_explained() -> bool {
+    locked(&WAITS).iter().any(|(id, line)| *id == thread::current().id() && line.strong_count() > 0)
+}
+
 /// Prints the latest wait of each thread.
 fn break_silences() {
     loop {

@@ -8,7 +8,7 @@ use crate::ca::observe;
 use crate::files::decrypted::Decrypted;
 use crate::kubernetes::masters::Masters;
 use crate::remote::cluster::Cluster;
-use crate::remote::plan::Step;
+use crate::remote::plan::{Plan, Step};
 use crate::remote::ssh::Connection;
 use crate::remote::ssh::at_most;
 use crate::remote::workers::LOGINS;
@@ -52,6 +52,25 @@ impl Conclusion {
 }
 
 impl Change {
+    /// Returns what [`Self::conclude`] does in the folder after `plan`.
+    pub(super) fn plan_conclusion(
+        &self,
+        mode: Mode,
+        manifest: &Manifest,
+        plan: &Plan,
+        has_keys: bool,
+    ) -> Vec<&'static str> {
+        let ends =
+            mode != Mode::Deliver && manifest.migration.is_none() && !matches!(plan.steps[..], [.., Step::Seed(_)]);
+        let has_keys = has_keys || plan.supplies.values().any(|supply| supply.changes());
+        let has_backup = !self.skips_backup && crate::remote::backups::directory(manifest).is_some();
+        let work = [
+            (has_keys, "delete the installed keys from this folder"),
+            (has_backup, "keep a current backup in this folder"),
+        ];
+        work.into_iter().filter(|it| ends && it.0).map(|it| it.1).collect()
+    }
+
     /// Each part reports its own failure, and none keeps the next from running. The masters are observed again, unless
     /// they are `unchanged` since the last look.
     pub(super) fn conclude(

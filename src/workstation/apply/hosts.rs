@@ -70,11 +70,15 @@ impl<'a> Hosts<'a> {
         Ok(Some(Self { change, options, targets, connections, plan }))
     }
 
-    pub fn show(&self) {
+    /// Prints the plan. New hosts get the signers of a backup if the cluster `is_restored`.
+    pub fn show(&self, is_restored: bool) {
         let Plan { installs, upgrades, notes, waiting, .. } = &self.plan;
         let firewalls = self.firewalls_to_open();
         let is_idle = installs.len() + upgrades.len() + firewalls.len() + waiting.len() == 0;
         sayln!("packages:{}", if is_idle { " nothing to do" } else { "" });
+        if !installs.is_empty() && !is_restored && self.lacks_signers() {
+            sayln!("  - write '{LIST}' with the signing key, which the hosts then trust");
+        }
         firewalls.iter().for_each(|(target, firewall)| sayln!("  - open {firewall} on {}", target.master.name));
         installs.iter().chain(upgrades).for_each(|job| sayln!("  - {job}"));
         self.plan.risks().iter().for_each(|risk| sayln!("  risk: {risk}"));
@@ -143,11 +147,17 @@ impl<'a> Hosts<'a> {
         Ok(files)
     }
 
+    /// Returns whether neither the cluster nor the folder has a signer list.
+    fn lacks_signers(&self) -> bool {
+        let is_here = self.change.file.with_file_name(LIST).try_exists().unwrap_or(true);
+        signers::of_cluster(&self.targets).is_none() && !is_here
+    }
+
     /// Returns the files that new hosts get: the cluster's, the folder's, or a new list with the signing key.
     fn trust(&self, signed: &Signed) -> Result<TrustFiles> {
         let envelopes = Envelope::read_all(&signed.signature)?;
         let place = |name: &str| self.change.file.with_file_name(name);
-        let is_new = signers::of_cluster(&self.targets).is_none() && !place(LIST).try_exists()?;
+        let is_new = self.lacks_signers();
         let files = match signers::of_cluster(&self.targets) {
             Some(files) => files.clone(),
             None if is_new => {

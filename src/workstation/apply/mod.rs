@@ -3,6 +3,7 @@
 //! It may use the folders `backups`, `ca`, `files`, `kubernetes`, `remote`, `sign` and `workers`.
 
 mod conclude;
+mod consent;
 pub mod delivery;
 pub mod dry_run;
 mod fence;

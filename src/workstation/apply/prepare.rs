@@ -53,6 +53,8 @@ pub(super) struct Prepared<'a> {
     /// True if the masters differ from the file, or a worker is unfit.
     pub has_drift: bool,
     has_key: bool,
+    /// The work in the folder that follows the steps.
+    last: Vec<&'static str>,
 }
 
 impl Change {
@@ -72,6 +74,7 @@ impl Change {
         let signers = self.signers(&draft.manifest, &cluster, backup.as_ref())?;
         let mut folder = self.folder(mode, &draft, &directory, &cluster)?;
         folder.has_new_trust = signers.is_new;
+        let has_bundles = !folder.pki.bundles.is_empty();
         folder.backup = backup.as_ref().map(|it| Backup {
             history: History::read(it.label.history.as_deref().unwrap_or_default()),
             has_keys: it.kubernetes_keys().is_some(),
@@ -138,7 +141,9 @@ impl Change {
                 drained.chain(packages.iter().flat_map(|it| it.plan.drained())).map(|it| it.address).collect();
             masters.check_drains(workers.iter().filter_map(|it| it.drains.clone()).collect(), &drained)?;
         }
+        let last = self.plan_conclusion(mode, manifest, &plan, has_bundles);
         Ok(Prepared {
+            last,
             draft,
             signed,
             cluster,
@@ -319,6 +324,7 @@ impl Prepared<'_> {
         }
         let (taken, mut left): (Vec<_>, _) = entries::lines(&self.workers).into_iter().partition(|_| self.has_key);
         runner::show(self.plan.steps.iter().map(Step::to_string).chain(taken));
+        self.last.iter().for_each(|work| sayln!("then {work}"));
         left.extend(self.plan.undone.iter().map(|undone| undone.what()));
         if self.rebooted().next().is_some() {
             sayln!("risk: the workers' drains and reboots above delete their pods' 'emptyDir' data");
@@ -328,6 +334,6 @@ impl Prepared<'_> {
             left.iter().for_each(|work| sayln!("  - {work}"));
         }
         sayln!("");
-        self.packages.iter().for_each(Hosts::show);
+        self.packages.iter().for_each(|it| it.show(self.signers.is_restored));
     }
 }

@@ -1,5 +1,7 @@
 //! Carries out a plan. The folder changes only once the masters would accept the manifest.
 
+mod seeds;
+
 use super::conclude::Conclusion;
 use super::delivery::{self, Bundles, Claim, Later};
 use super::fence::Fence;
@@ -7,7 +9,7 @@ use super::hosts::Hosts;
 use super::prepare::Prepared;
 use super::recovery;
 use super::trust::Signers;
-use crate::apply::{Accepts, Change, Mode, revoke};
+use crate::apply::{Change, Mode, revoke};
 use crate::bail_as;
 use crate::ca::issuer;
 use crate::files::draft::{Draft, refuse_outdated};
@@ -16,19 +18,18 @@ use crate::kubernetes::masters::Masters;
 use crate::kubernetes::{follow, retire, up};
 use crate::remote::cluster::Cluster;
 use crate::remote::plan::keys::CertificateSource;
-use crate::remote::plan::recovery::discard::{self, Intent};
-use crate::remote::plan::{Obstacle, Step, can_recover_alone, may_skip_first_generation};
+use crate::remote::plan::recovery::discard::Intent;
+use crate::remote::plan::{Obstacle, Step};
 use crate::remote::ssh::{Connection, Login, in_parallel};
 use crate::sign::Signer;
 use crate::signed::{Signed, covers, signature_of};
-use crate::{ca, consent, exit, recovery_keys, runner};
+use crate::{ca, exit, recovery_keys, runner};
 use anyhow::{Context, Result, anyhow};
 use quorate_base::clock::now;
 use quorate_base::exit::Exit;
 use quorate_base::ident::NodeName;
 use quorate_base::out::NOT_DONE;
 use quorate_base::{durable, not_done, sanitize, sayln, warnln};
-use quorate_model::manifest::host::joined;
 use quorate_model::manifest::worker::Worker;
 use quorate_model::manifest::{EtcdPhase, Master, signature_file};
 use quorate_model::pki::history::Record;
@@ -54,16 +55,7 @@ impl Change {
         let prepared = exit::retry(patience, || self.prepare(mode, false));
         let mut state = prepared.inspect_err(|_| warnln!("quorate: nothing was delivered"))?;
         state.show();
-        let loss = discard::loss(state.manifest(), &state.cluster);
-        if let Some(loss) = loss.as_ref().filter(|_| self.accepts.intent != Intent::Discard) {
-            self.confirm_loss(loss)?;
-        }
-        let unheard = discard::risk_of_keeping(state.manifest(), &state.cluster);
-        unheard.iter().for_each(|risk| sayln!("risk: {risk}"));
-        let is_risky = (unheard.is_some() && state.signed.is_none()) || state.needs_consent(loss.is_some());
-        if is_risky && !self.accepts.risks {
-            confirm()?;
-        }
+        self.ask_consent(&state)?;
         if state.needs_ca() {
             state.directory = issuer::unlock(state.directory.clone(), state.manifest())?;
         }
@@ -102,25 +94,6 @@ impl Change {
         // A worker that is off must not keep keys in the folder, or a backup out of it.
         rest.and(after.conclude(&conclusion, &last, unchanged, mode, signer))
     }
-
-    fn confirm_loss(&self, loss: &str) -> Result<()> {
-        if self.accepts.risks || !consent::has_terminal() {
-            let file = quorate_base::shell::word(&sanitize::path(&self.file));
-            bail_as!(
-                Refused,
-                "the recovery in the file loses {loss}; add --discard-newer-data to accept that (--yes does not), or keep \
-                 the data: discard a mere draft with 'quorate fetch {file}', and a begun one with --cancel-recovery"
-            );
-        }
-        consent::ask(&format!("Lose {loss}?"))
-    }
-}
-
-fn confirm() -> Result<()> {
-    if !consent::has_terminal() {
-        bail_as!(Refused, "the change has the risks shown above; add --yes to accept them");
-    }
-    consent::ask("Accept the risks above?")
 }
 
 /// The state between the steps.
@@ -339,64 +312,6 @@ impl Run<'_, '_> {
 
     fn record(&self) -> Result<()> {
         delivery::record(&self.state.cluster, &self.state.plan.history)
-    }
-
-    fn seed(&mut self, names: &[NodeName]) -> Result<()> {
-        delivery::check(&self.state.cluster, &self.signed)?;
-        let earlier = signature_of(&self.change.file)?;
-        let is_corrected = !earlier.is_empty() && !covers(&earlier, &self.signed.text);
-        self.commit()?;
-        let Prepared { cluster, draft, .. } = &self.state;
-        // The change may never be delivered, so the cluster learns only of its commit.
-        let mut history = cluster.history(now());
-        history.0.extend(self.state.plan.history.0.iter().filter(|it| matches!(it, Record::Source(..))).cloned());
-        delivery::record(cluster, &history)?;
-        cluster
-            .hosts
-            .iter()
-            .filter_map(|host| host.answer.as_ref().err())
-            .for_each(|why| warnln!("no answer yet from {why}"));
-        let seeds: Vec<_> = names.iter().map(|name| (name, None)).collect();
-        let trust = self.change.seeded_trust(&self.state.signers.chain, cluster)?;
-        crate::seed::write(&self.signed, &trust, &seeds, "seeds".as_ref(), false)?;
-        if !self.signed.manifest.workers.is_empty() && cluster.newest().is_none() {
-            crate::seed::write_for_workers(&self.signed, &trust, "seeds".as_ref(), false)?;
-        }
-        if may_skip_first_generation(&self.signed.manifest, cluster) {
-            warnln!(
-                "warning: etcd forms by itself only if a master has had generation 1. If no server has booted with an \
-                 earlier seed, set 'generation: 1' in '{}', remove '{}', and repeat this command before you boot one",
-                sanitize::path(&draft.path),
-                sanitize::path(&signature_file(&draft.path))
-            );
-        }
-        let manifest = &self.signed.manifest;
-        if is_corrected && manifest.generation.0 == 1 && cluster.newest().is_none() {
-            warnln!(
-                "note: a server that has booted with an earlier seed needs 'generation: 2' to accept a corrected one"
-            );
-        }
-        if is_corrected && matches!(manifest.etcd, EtcdPhase::Recovery(_)) && cluster.newest().is_none() {
-            let generation = manifest.generation;
-            warnln!(
-                "note: if a master has booted with other seeds of generation {generation}, raise 'generation' by one and repeat this"
-            );
-        }
-        let mut advice = String::new();
-        let Accepts { risks: is_unasked, intent, .. } = self.change.accepts;
-        if can_recover_alone(manifest, cluster) && is_unasked && intent != Intent::Discard {
-            // The silent masters may have writes, and the draft may be a forgotten one.
-            advice = format!("; if they are off, recover at once by adding '--skip {}'", joined(names, " --skip "));
-        } else if can_recover_alone(manifest, cluster) {
-            sayln!("\nthe recovery goes on without {}", joined(names, ", "));
-            let mut alone = Change { skip: [&self.change.skip, names].concat(), ..self.change.clone() };
-            (alone.accepts.risks, alone.accepts.intent) = (true, Intent::Discard);
-            alone.run(Mode::Sign, self.signer)?;
-        } else if manifest.follows.is_some() {
-            advice = "; to go on without one of them, add '--skip NAME'".into();
-        }
-        let names = joined(names, ", ");
-        Err(anyhow!("boot {names} with the seeds above, then repeat this command{advice}")).context(Exit::Waiting)
     }
 
     fn seal(&mut self) -> Result<()> {

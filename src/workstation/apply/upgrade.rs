@@ -5,6 +5,7 @@ use super::hosts::Hosts;
 use crate::bail_as;
 use crate::exit::retry;
 use crate::kubernetes::{self, masters::Masters};
+use crate::progress::Wait;
 use crate::remote::plan::hosts::{Job, Target, unproven_kubelet};
 use crate::remote::plan::packages::Kind;
 use crate::runner::Steps;
@@ -54,6 +55,8 @@ impl Hosts<'_> {
     fn upgrade_one(&self, masters: &Masters, job: &Job) -> Result<()> {
         let (host, name, wait) = (self.to(&job.target), &job.target.master.name, self.change.wait);
         let work = || {
+            let mut part = Wait::default();
+            part.set(format!("{name}  hands over the VIP and its pods"));
             retry(wait, || Ok(host.begin_upgrade()?))?;
             let kubelet = job.gets(Kind::Kubernetes).and_then(|it| Version::within(it.upstream()));
             if let Some(next) = kubelet.filter(|_| job.changes_kubelet_series())
@@ -65,10 +68,12 @@ impl Hosts<'_> {
                     false => Ok(host.cancel_upgrade().map(|()| Some(error))?),
                 };
             }
+            part.set(format!("{name}  installs the packages"));
             host.install(&job.packages, job.replaces_etcd()).context(Exit::Failed)?;
             if job.has_kubernetes {
                 host.check_runtime().context(Exit::Failed)?;
             }
+            part.set(format!("{name}  restarts its services and etcd"));
             retry(wait, || Ok(host.finish_upgrade(&job.restarts())?)).map(|()| None)
         };
         let undrained = work().inspect_err(|_| {
@@ -76,14 +81,17 @@ impl Hosts<'_> {
         })?;
         undrained
             .map_or(Ok(()), |error| Err(error.context(format!("{name} was not drained, and takes pods again"))))?;
+        let mut why = String::new();
         retry(wait, || {
-            let why = match host.reboot_lock() {
+            why = match host.reboot_lock() {
                 Ok((lock, _)) if lock.turn().is_none_or(|it| it.holder != *name) => return Ok(()),
                 Ok((_, awaits)) => format!("waits for {}", awaits.as_deref().unwrap_or("its next run")),
                 Err(error) => format!("is not back yet ({error})"),
             };
-            Err(anyhow!("{name}  {why}")).context(Exit::Waiting)
-        })?;
+            // The cause in brackets, such as a refused connection, is normal during a restart.
+            Err(anyhow!("{name}  {}", why.split(" (").next().unwrap_or_default())).context(Exit::Waiting)
+        })
+        .inspect_err(|_| warnln!("quorate: {name} {why}"))?;
         let after = Target { facts: host.facts()?, ..job.target.clone() };
         if !job.is_done(&after.facts) {
             bail_as!(Failed, "{name} does not run its new packages; see 'quorate status --on {name}'");

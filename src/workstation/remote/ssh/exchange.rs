@@ -137,7 +137,7 @@ fn watch(
         }
         if silent == NOTED_AFTER && !has_started {
             tell("waits for the login");
-        } else if silent == ORDINARY / 2 && has_started && !has_progress {
+        } else if silent == ORDINARY / 2 && has_started && !has_progress && !crate::progress::is_explained() {
             tell("is still at work");
         }
     };

@@ -167,3 +167,13 @@ fn status_prints_what_the_living_hosts_say_before_it_waits_for_another() {
     assert!(living < dead && said.contains("m1 (10.20.0.11): no answer yet"), "{said}");
     assert!(world.run("a", "rm ../m1/off; quorate status --all").1.contains("more hosts have answered"));
 }
+
+#[test]
+fn the_plan_names_the_work_in_the_folder_that_follows_its_steps() {
+    let world = World::with_workers(1);
+    let (keys, backup) = ("then delete the installed keys", "then keep a current backup");
+    let said = world.must("a", "quorate apply --key ../key --dry-run");
+    assert!(!said.contains(keys) && said.contains(backup), "{said}");
+    let said = world.must("a", "quorate pki issue --anew m1 && quorate apply --key ../key --yes");
+    assert!(said.contains(keys) && said.contains("deleted the keys of m1"), "{said}");
+}
