@@ -27,6 +27,10 @@ def answer(method, path, token):
             return 401 if token and Path("rejects-tokens").exists() else 200, "{}"
         case "POST", [*_, namespace, "serviceaccounts", "default", "token"]:
             return 500 if Path(f"blocks-{namespace}").exists() else 201, json.dumps({"status": {"token": "token"}})
+        case "GET", [*_, "clusterrolebindings", _] if Path("binding-status").exists():
+            return 404, "{}"
+        case "POST", [*_, "clusterrolebindings"]:
+            return int(Path("binding-status").read_text()), "{}"
         case "GET", ["api", "v1", "nodes", _]:
             return (200, node.read_text()) if node.exists() else (404, "{}")
         case "DELETE", ["api", "v1", "nodes", _] if not Path("finalizer").exists():

@@ -96,6 +96,16 @@ fn only_a_rejected_token_stops_an_api_server_and_a_blocked_request_for_one_does_
 }
 
 #[test]
+fn a_join_goes_on_if_another_master_has_just_created_the_kubelet_binding() {
+    for (status, ending) in [("409", "exit 0"), ("403", "exit 8")] {
+        let master = Master::new();
+        master.site.write("binding-status", status);
+        let said = master.step("", &json!({ "Join": { "cluster": master.cluster, "files": {}, "settings": {} } }));
+        assert!(said.ends_with(ending), "{status}: {said}");
+    }
+}
+
+#[test]
 fn a_drain_waits_for_the_pods_that_it_found_and_not_for_their_replacements() {
     let master = Master::new();
     master.add_node("127.0.0.13");
