@@ -100,6 +100,7 @@ fn a_join_goes_on_if_another_master_has_just_created_the_kubelet_binding() {
     for (status, ending) in [("409", "exit 0"), ("403", "exit 8")] {
         let master = Master::new();
         master.site.write("binding-status", status);
+        master.site.write("host/var/lib/quorate/kubernetes/join.json", "{}");
         let said = master.step("", &json!({ "Join": { "cluster": master.cluster, "files": {}, "settings": {} } }));
         assert!(said.ends_with(ending), "{status}: {said}");
     }
